@@ -62,6 +62,26 @@ from the directory of the including file. A pattern, as in *include("conf.d/\*.c
 not an error if the pattern matches no file, but the directory must exist. A configuration can consist of at most 64 files, and no file can
 be included twice.
 
+# PASSWORDS AND OTHER SECRETS
+
+When haven prints a setting, for example in *haven check --print*, in an error message or in the list of changes of a reload, it replaces
+these secrets with three asterisks:
+
+- The settings *password*, *secret*, *send* and *body*, and the values in *header*, *environment*, *option* and *plug*.
+- The password and the query of a URL, and the path of a webhook's URL.
+- OCF parameters, mount options and command arguments whose names contain *pass*, *pwd*, *secret*, *token*, *community*, *api_key* or
+  *access_key*.
+- In a command, also the argument of *-p*, *-P* and *-C* unless it is a number, _USER_:_PASSWORD_ after *-a*, *-u* and *--user*, and an
+  *Authorization* header.
+
+haven also removes these secrets, and the contents of the *password-file* or *token-file* of a fence device or an alert, from the output of
+checks, scripts and agents and from the replies of servers. The secrets therefore do not reach the status, the events, the log or an alert.
+This applies to secrets of at least six characters that are quoted literally. A header, variable or fence option counts as a secret here only
+if its name suggests one, or if its value contains a password. Processes, hooks and alert programs write directly to havend's standard error,
+and haven does not filter that output, except in *haven report*.
+
+Other users of the machine can see the arguments of a running command, so prefer a file or an environment variable for a password.
+
 # CLUSTER, HEARTBEAT LINKS AND TIMEOUTS
 
 ## cluster

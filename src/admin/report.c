@@ -4,6 +4,7 @@
 #include "admin/mask.h"
 #include "admin/session.h"
 #include "base/text.h"
+#include "config/secret.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -33,9 +34,9 @@ static const struct source {
         {"addresses.txt", false, {"/usr/bin/env", "ip", "address"}},
 };
 
-static void add_masked(json_t *files, const char *name, const json_t *words, const char *text)
+static void add_masked(json_t *files, const char *name, const json_t *words, char *text)
 {
-        char *masked = mask_text(words, text);
+        char *masked = mask_text(words, redact(text));
 
         json_object_set_new(files, name, encoded_text(masked));
         free(masked);
@@ -49,6 +50,7 @@ json_t *report_collect(const char *run_dir, char why[static WHY_SIZE])
 
         if (!c)
                 return NULL;
+        secret_register(c);
         json_t *files = json_object(), *words = mask_words(c);
         FILE *to = open_memstream(&text, &size);
         if (!to)

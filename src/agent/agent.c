@@ -1,5 +1,6 @@
 #include "agent/agent.h"
 
+#include "base/redact.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -167,7 +168,7 @@ static bool find_reason(const char *output, char *text, size_t size)
         if (!found)
                 return false;
         snprintf(text, size, "%.*s", (int)strcspn(found, "\n"), found);
-        text_clean(text);
+        redact(text_clean(text));
         return text[0] != '\0';
 }
 

@@ -14,6 +14,7 @@
 #include "base/curl_compat.h"
 #include "base/file.h"
 #include "base/privilege.h"
+#include "base/redact.h"
 #include "base/secret.h"
 #include "base/text.h"
 
@@ -79,6 +80,8 @@ static bool read_secret(struct message *m)
         const char *wrong = secret_line(m->secret, (size_t)n, sizeof(m->secret));
         if (wrong)
                 fail(path, wrong);
+        else
+                redact_add(m->secret, strlen(m->secret));
         return !wrong;
 }
 
@@ -211,7 +214,7 @@ static int call_webhook(struct message *m)
                 return fail(origin, m->error[0] ? m->error : curl_easy_strerror(r));
         bool words = answer.words[0] != '\0' && answer.words[0] != '<'; /* not a page for browsers */
         printf("%s: HTTP status %ld, expected 200-299%s%s\n", origin, status, words ? ": " : "",
-               words ? text_clean(answer.words) : "");
+               words ? text_clean(redact(answer.words)) : "");
         return is_final(status) ? TELL_REFUSED : TELL_LATER;
 }
 

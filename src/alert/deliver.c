@@ -1,6 +1,7 @@
 #include "alert/deliver.h"
 
 #include "alert/chat.h"
+#include "base/redact.h"
 #include "base/text.h"
 
 #include <assert.h>
@@ -353,7 +354,7 @@ static const char *read_said(struct delivery *d, char text[static SAID_MAX])
         char *end = strchr(text, '\n'), *left = end != NULL ? end + 1 : text + strlen(text);
         if (end != NULL)
                 *end = '\0';
-        if (strlen(text) >= DELIVER_REASON) {
+        if (strlen(redact(text)) >= DELIVER_REASON) {
                 text[DELIVER_REASON - 1] = '\0';
                 text_cut(text);
         }

@@ -3,6 +3,7 @@
 #include "alert/message.h"
 
 #include "base/curl_compat.h"
+#include "base/redact.h"
 #include "base/text.h"
 
 #include <ctype.h>
@@ -49,7 +50,7 @@ static void hear_refusal(struct talk *t, const char *line, size_t n)
 
         text_format(t->said + used, sizeof(t->said) - used, "%s%.*s", used > 0 ? " " : "", (int)(n - skip),
                     line + skip);
-        text_clean(t->said);
+        text_clean(redact(t->said));
         for (size_t end = strlen(t->said); end > 0 && t->said[end - 1] == ' '; end--)
                 t->said[end - 1] = '\0';
 }

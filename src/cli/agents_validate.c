@@ -2,6 +2,7 @@
 #include "cli/agents.h"
 
 #include "base/text.h"
+#include "config/secret.h"
 
 #include <limits.h>
 #include <string.h>
@@ -73,6 +74,7 @@ bool agents_validate(const struct config *c, int self)
         gethostname(host, sizeof(host) - 1);
         if (self < 0)
                 self = config_find_host(c, host);
+        secret_register(c);
         agent_make_notes();
         for (const struct config_group *g = c->group; g < c->group + c->group_count; g++) {
                 if (self >= 0 && !memchr(g->node, self, g->node_count))

@@ -3,6 +3,7 @@
 
 #include "base/duration.h"
 #include "config/config.h"
+#include "config/secret.h"
 #include "main/paths.h"
 #include "monitor/packet.h"
 
@@ -168,6 +169,7 @@ enum cli_status command_try(const char *text, bool as_json)
 
         if (!c)
                 return CLI_NOT_DONE;
+        secret_register(c);
         struct config_check *check = &c->group[0].check[0];
         enum cli_status status = CLI_NOT_DONE;
         error = find_checker(program);
@@ -182,6 +184,7 @@ enum cli_status command_try(const char *text, bool as_json)
                 check->interval = check->quick = TRAP_LOOKS;
         error = look_once(fd, check, &report);
         close(fd); /* it ends on that */
+        redact(report.said);
         if (error == -EPIPE || error == -ECONNRESET)
                 cli_fail("haven-checker exited before the check had a result; run the command again");
         else if (error)

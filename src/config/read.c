@@ -1,5 +1,7 @@
 #include "config/read.h"
 
+#include "config/secret.h"
+
 #include "config/scan.h"
 #include "config/source.h"
 #include "config/words.h"
@@ -35,6 +37,8 @@ struct reader {
         char *word;       /* and its text; room for the whole file */
         size_t values;
         bool failed;
+        const char *setting; /* the name of the last setting, and the line of its value */
+        int setting_line;
 };
 
 static void fail(struct reader *r, int line, const char *format, ...) __attribute__((format(printf, 3, 4)));
@@ -116,9 +120,15 @@ static bool is_sign(const struct reader *r, char sign)
 
 /* --- what is wrong with the shape --- */
 
+/* Replaces the secrets in a word that an error message is about to quote. The caller frees the result. */
+static char *shown_word(const struct reader *r, const char *word, int line)
+{
+        return secret_stray_word(r->setting && line == r->setting_line ? r->setting : "", word);
+}
+
 static void fail_at_token(struct reader *r)
 {
-        const char *word = r->word;
+        char *word = r->token == TOKEN_WORD ? shown_word(r, r->word, r->token_line) : memory_text(r->word);
 
         if (r->token == TOKEN_END)
                 fail(r, r->token_line, "unexpected end of file in the middle of a setting");
@@ -136,6 +146,7 @@ static void fail_at_token(struct reader *r)
                      "unexpected '%.200s'; separate list items with commas, and quote a value that contains "
                      "spaces",
                      word);
+        free(word);
 }
 
 static bool is_among(const char *word, const char *const *known, size_t count)
@@ -178,6 +189,8 @@ static bool is_setting_with_colon(const char *section, const char *word)
  * stands, as in the table of words; NULL: nothing is known of that. */
 static void fail_after(struct reader *r, const char *section, const char *word, int line, bool has_title)
 {
+        char *shown = shown_word(r, word, line);
+
         if (strcmp(word, "include") == 0)
                 fail(r, line, "include is allowed only outside sections, in the form include(\"FILE\")");
         else if (section && has_setting(section, word))
@@ -195,7 +208,8 @@ static void fail_after(struct reader *r, const char *section, const char *word, 
                 fail(r, line,
                      "syntax error at '%.200s'; write a setting as NAME = VALUE, and quote a value that "
                      "contains spaces",
-                     word);
+                     shown);
+        free(shown);
 }
 
 /* --- the shape --- */
@@ -245,6 +259,8 @@ static void read_values(struct reader *r, struct entry *parent, const char *word
                 return;
         }
         struct entry *e = goes_on ? last : add(r, parent, word, NULL, line);
+        r->setting = e->word;
+        r->setting_line = r->token_line;
         if (r->token == TOKEN_WORD)
                 add_value(r, e);
         else

@@ -1,5 +1,7 @@
 #include "config/scan.h"
 
+#include "config/secret.h"
+
 #include "config/characters.h"
 #include "config/strict.h"
 
@@ -168,6 +170,23 @@ static void scan_letter(struct scanner *s)
         s->at++;
 }
 
+/* Whether the unquoted value at `word` belongs to a setting such as password, or is a URL with a login or a query. */
+static bool may_be_secret(const struct scanner *s, const char *word)
+{
+        const char *end = word, *name;
+        char text[256];
+
+        while (end > s->text && strchr(" \t=", end[-1]))
+                end--;
+        for (name = end; name > s->text && !strchr(" \t\r\n{}", name[-1]);)
+                name--;
+        snprintf(text, sizeof(text), "%.*s", (int)(end - name), name);
+        if (secret_is_named(text))
+                return true;
+        snprintf(text, sizeof(text), "%.*s", (int)strcspn(word, " \t\r\n"), word);
+        return strstr(text, "://") && strpbrk(text, "@?");
+}
+
 /* expect = Ticket#42: right, and hardly what was meant. */
 static void note_cut_word(struct scanner *s)
 {
@@ -178,7 +197,11 @@ static void note_cut_word(struct scanner *s)
                 word--;
         if (memchr(s->at, '}', strcspn(s->at, "\n")))
                 s->hidden = s->line;
-        if (rest > 1)
+        if (rest > 1 && may_be_secret(s, word))
+                tree_note(s->tree, (struct config_place){s->file, s->line},
+                          "'#' starts a comment even within a word, so the value ends there; to include the "
+                          "rest, put the whole value in double quotes");
+        else if (rest > 1)
                 tree_note(s->tree, (struct config_place){s->file, s->line},
                           "'#' starts a comment even within a word, so the value is only '%.*s'; to include "
                           "the rest, write \"%.*s\"",

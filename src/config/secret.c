@@ -7,6 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#define PART_MIN 8
+#define QUOTES   "'\"\\"
+
 typedef void hide_fn(const char *text, FILE *to);
 
 static void hide_all(const char *text, FILE *to)
@@ -22,21 +25,21 @@ static void hide_value(const char *text, FILE *to)
         fprintf(to, "%.*s%s" SECRET_SIGN, (int)name, text, text[name] == ':' ? ": " : "=");
 }
 
-/* A URL among the arguments of a command. Returns what follows the URL. */
-static const char *hide_in_url(const char *url, FILE *to)
-{
-        size_t length = strcspn(url, " \t'\"");
-
-        if (memmem(url, length, "://", 3))
-                url_print_masked(url, length, false, to);
-        else
-                fprintf(to, "%.*s", (int)length, url);
-        return url + length;
-}
-
 static void hide_login(const char *text, FILE *to)
 {
         url_print_masked(text, strlen(text), false, to);
+}
+
+/* sip:USER:PASSWORD@HOST */
+static void hide_sip_password(const char *text, FILE *to)
+{
+        const char *user = strchr(text, ':'), *colon = user ? strchr(user + 1, ':') : NULL;
+        const char *at = colon ? strrchr(colon, '@') : NULL;
+
+        if (at)
+                fprintf(to, "%.*s" SECRET_SIGN "%s", (int)(colon + 1 - text), text, at);
+        else
+                fputs(text, to);
 }
 
 static void hide_path(const char *text, FILE *to)
@@ -46,7 +49,8 @@ static void hide_path(const char *text, FILE *to)
 
 bool secret_is_named(const char *name)
 {
-        static const char *const names[] = {"pass", "secret", "token", "pwd", "community"};
+        static const char *const names[] = {"pass",   "secret",  "token",   "pwd",        "community",
+                                            "apikey", "api_key", "api-key", "access_key", "access-key"};
 
         for (size_t i = 0; i < COUNT(names); i++)
                 if (strcasestr(name, names[i]))
@@ -106,50 +110,98 @@ static bool asks_for_secret(const char *option, size_t n, const char *value)
         snprintf(name, sizeof(name), "%.*s", (int)n, option);
         if (name[0] == '-' && name[1] == '-' && secret_is_named(name))
                 return true;
-        /* of the plugins of nagios: -p PASSWORD (or a port), -C COMMUNITY (or days), -a USER:PASSWORD */
+        /* Nagios plugins: -p PASSWORD (or a port), -C COMMUNITY (or days), -a USER:PASSWORD. ipmitool: -P. curl: -u. */
         size_t number = strspn(value, "0123456789"), length = strcspn(value, " \t");
         bool login = memchr(value, ':', length) != NULL;
-        return number < length &&
-               (strcmp(name, "-p") == 0 || strcmp(name, "-C") == 0 || (strcmp(name, "-a") == 0 && login));
+        return number < length && !strchr(name, ',') &&
+               (text_has_word("-p,-P,-C", name) || (login && text_has_word("-a,-u,--user", name)));
 }
 
-/* mysqladmin -pPASSWORD */
-static bool holds_secret(const char *word, size_t n)
+/* The position of a secret within an argument, or 0: -pPASSWORD, --password=PASSWORD, PGPASSWORD=PASSWORD, or the header
+ * 'Authorization: ...'. */
+static size_t secret_offset(const char *word, size_t n)
 {
-        return n > 2 && word[0] == '-' && word[1] == 'p' && strspn(word + 2, "0123456789") < n - 2;
+        size_t name = strcspn(word, "=:/ \t");
+        char text[64];
+
+        if (n > 2 && word[0] == '-' && word[1] == 'p' && strspn(word + 2, "0123456789") < n - 2)
+                return 2;
+        snprintf(text, sizeof(text), "%.*s", (int)name, word);
+        if (word[name] == '=' && (secret_is_named(text) || asks_for_secret(word, name, word + name + 1)))
+                return name + 1;
+        return word[name] == ':' && (secret_is_named(text) || strcasecmp(text, "Authorization") == 0)
+                       ? name + 1
+                       : 0;
 }
 
-/* What looks like a password among the arguments. */
+/* The end of an argument that may contain quoted spaces. A quote that is not closed belongs to an enclosing argument. */
+static const char *argument_end(const char *word)
+{
+        bool in_single = false, in_double = false;
+
+        for (const char *at = word;; at++) {
+                if (!in_single && !in_double && strchr(" \t", *at))
+                        return at;
+                if (*at == '\0')
+                        return word + strcspn(word, " \t");
+                in_single ^= *at == '\'';
+                in_double ^= *at == '"';
+        }
+}
+
+/* An argument that may contain a URL. */
+static void hide_in_url(const char *word, size_t n, FILE *to)
+{
+        const char *scheme_end = memmem(word, n, "://", 3);
+        size_t length = n;
+
+        while (scheme_end && strchr(QUOTES, word[length - 1]))
+                length--;
+        if (scheme_end)
+                url_print_masked(word, length, false, to);
+        else
+                length = 0;
+        fprintf(to, "%.*s", (int)(n - length), word + length);
+}
+
+/* What looks like a password among the arguments. The words of a quoted script, as in sh -c '...', are examined too. */
 static void hide_arguments(const char *text, FILE *to)
 {
         bool secret = false; /* the next word is */
 
         while (*text) {
-                size_t blank = strspn(text, " \t"), n = strcspn(text + blank, " \t"), name;
-                const char *word = text + blank;
-                fprintf(to, "%.*s", (int)blank, text);
-                text = word + n;
-                if (secret && n) {
-                        fputs(SECRET_SIGN, to);
+                const char *word = text + strspn(text, " \t"), *bare = word + strspn(word, QUOTES);
+                size_t n = strcspn(bare, " \t"), offset = secret_offset(bare, n);
+
+                fprintf(to, "%.*s", (int)(word - text), text);
+                if (*word && (secret || offset > 0)) {
+                        fprintf(to, "%.*s" SECRET_SIGN, secret ? 0 : (int)(bare + offset - word), word);
+                        text = argument_end(word);
                         secret = false;
                         continue;
                 }
-                if (holds_secret(word, n)) {
-                        fputs("-p" SECRET_SIGN, to);
-                        continue;
-                }
-                name = strcspn(word, "= \t");
-                if (name < n && asks_for_secret(word, name, "x")) {
-                        fprintf(to, "%.*s=" SECRET_SIGN, (int)name, word);
-                        continue;
-                }
-                secret = asks_for_secret(word, n, text + strspn(text, " \t"));
-                for (const char *at = word; at < text;)
-                        if (strncmp(at, "http", 4) == 0)
-                                at = hide_in_url(at, to);
-                        else
-                                fputc(*at++, to);
+                text = bare + n;
+                secret = asks_for_secret(bare, n, text + strspn(text, " \t"));
+                hide_in_url(word, (size_t)(text - word), to);
         }
+}
+
+static char *hidden_by(hide_fn *hide, const char *text)
+{
+        char *result = NULL;
+        size_t size;
+        FILE *to = open_memstream(&result, &size);
+
+        if (!to)
+                abort();
+        hide(text, to);
+        fclose(to);
+        return result;
+}
+
+char *secret_stray_word(const char *setting, const char *word)
+{
+        return hidden_by(secret_is_named(setting) ? hide_all : hide_arguments, word);
 }
 
 static hide_fn *hide_of(const struct word *w)
@@ -165,8 +217,11 @@ static hide_fn *hide_of(const struct word *w)
                 return hide_options;
         if (strcmp(w->section, "alert webhook") == 0 && strcmp(w->name, "url") == 0)
                 return hide_path; /* with many services whoever knows it may post */
-        if (w->type == &type_own_url || w->type == &type_url || w->type == &type_endpoints)
+        if (w->type == &type_own_url || w->type == &type_url || w->type == &type_endpoints ||
+            w->type == &type_mail_server)
                 return hide_login;
+        if (w->type == &type_sip_uri)
+                return hide_sip_password;
         return w->type == &type_command ? hide_arguments : NULL;
 }
 
@@ -187,24 +242,17 @@ static const char *unquote(const char *text, char *raw)
 char *secret_open(const struct word *w, const char *value)
 {
         hide_fn *hide = hide_of(w);
-        char *result = NULL;
-        size_t size;
 
-        bool is_url = hide == hide_login || hide == hide_path, is_pair = hide == hide_value;
-        if (!hide || (is_pair && !strpbrk(value, "=:")) || (is_url && !strpbrk(value, "@?")))
+        bool is_url = hide == hide_login || (hide == hide_path && !strstr(value, "://"));
+        if (!hide || (hide == hide_value && !strpbrk(value, "=:")) || (is_url && !strpbrk(value, "@?")))
                 return memory_text(value);
-        FILE *to = open_memstream(&result, &size);
-        if (!to)
-                abort();
-        hide(value, to);
-        fclose(to);
-        return result;
+        return hidden_by(hide, value);
 }
 
 char *secret_hide(const struct word *w, const char *text)
 {
         hide_fn *hide = hide_of(w);
-        char *result = NULL, *raw, *hidden;
+        char *result = NULL, *raw;
         size_t size;
 
         if (!hide)
@@ -219,11 +267,7 @@ char *secret_hide(const struct word *w, const char *text)
                         continue;
                 }
                 text = unquote(text, raw);
-                FILE *one = open_memstream(&hidden, &size);
-                if (!one)
-                        abort();
-                hide(raw, one);
-                fclose(one);
+                char *hidden = hidden_by(hide, raw);
                 if (strstr(hidden, SECRET_SIGN))
                         fputs(hidden, to); /* without quotes: it must not be read back */
                 else
@@ -277,4 +321,101 @@ static void print_line(void *user, const struct walk_line *line)
 void config_print_for_all(const struct config *c, FILE *to)
 {
         walk(c->text, print_line, to);
+}
+
+/* --- secrets that other programs might quote --- */
+
+/* A program may print only a part of a hidden value, such as the token of "Bearer TOKEN". The first part counts, and so does
+ * every part that does not look like an ordinary word. The host after a login does not. */
+static void register_parts(const char *text, size_t length)
+{
+        const char *at = memrchr(text, '@', length), *end = at ? at : text + length;
+
+        for (const char *part = text; part < end; part++) {
+                size_t n = strcspn(part, " \t\r\n&=,;/?:" QUOTES);
+                n = part + n < end ? n : (size_t)(end - part);
+                bool is_first = part == text && part[n] != '/';
+                if (n >= PART_MIN && part[n] != '=' &&
+                    (is_first || strspn(part + 1, "abcdefghijklmnopqrstuvwxyz._-") < n - 1))
+                        redact_add(part, n);
+                part += n;
+        }
+}
+
+static void register_secret(const char *text, size_t length)
+{
+        static const char padding[] = " \t\r\n" QUOTES;
+
+        for (; length > 0 && strchr(padding, *text); length--)
+                text++;
+        while (length > 0 && strchr(padding, text[length - 1]))
+                length--;
+        redact_add(text, length);
+        register_parts(text, length);
+}
+
+/* Registers the parts of `raw` that `hide` replaces. */
+static void register_hidden(hide_fn *hide, const char *raw)
+{
+        char *hidden = hidden_by(hide, raw), *kept = hidden;
+
+        for (char *sign; (sign = strstr(kept, SECRET_SIGN));) {
+                for (; kept < sign; kept++)
+                        raw += *raw == *kept;
+                kept = sign + strlen(SECRET_SIGN);
+                const char *next = strstr(kept, SECRET_SIGN);
+                size_t left = strlen(raw), n = next ? (size_t)(next - kept) : strlen(kept);
+                const char *end = next ? memmem(raw, left, kept, n) : raw + (left > n ? left - n : 0);
+                if (!end)
+                        end = raw + left;
+                /* An argument such as that of "mkdir -p" is a file, and error messages must be able to name it. */
+                if (hide != hide_arguments || raw[strspn(raw, QUOTES)] != '/')
+                        register_secret(raw, (size_t)(end - raw));
+                raw = end;
+        }
+        free(hidden);
+}
+
+/* A variable, header or parameter. Most of these are no secrets, and a program that prints one should be understood. */
+static void register_named(const char *name, size_t length, const char *value)
+{
+        char text[64];
+
+        snprintf(text, sizeof(text), "%.*s", (int)length, name);
+        if (secret_is_named(text) || strcasestr(text, "authorization") || strcasestr(text, "cookie") ||
+            strcasestr(text, "_key") || strcasestr(text, "-key")) {
+                if (value[0] != '/')
+                        register_secret(value, strlen(value));
+        } else {
+                register_hidden(hide_options, value);
+        }
+}
+
+static void register_line(void *user, const struct walk_line *line)
+{
+        hide_fn *hide = line->word ? hide_of(line->word) : NULL;
+
+        if (!line->value || (line->word && !hide))
+                return;
+        size_t head = (size_t)(line->value - line->text);
+        char *value = strndup(line->value, line->length - head), *raw = memory_new(line->length + 1, 1);
+        if (!value)
+                abort();
+        for (const char *at = value; *(at += strspn(at, "{}, "));) {
+                at = unquote(at, raw);
+                size_t name = strcspn(raw, "=:");
+                if (!hide)
+                        register_named(line->text, head, raw);
+                else if (hide == hide_value)
+                        register_named(raw, name, raw + name + (raw[name] != '\0'));
+                else
+                        register_hidden(hide, raw);
+        }
+        free(raw);
+        free(value);
+}
+
+void secret_register(const struct config *c)
+{
+        walk(c->text, register_line, NULL);
 }

@@ -13,3 +13,7 @@ char *secret_open(const struct word *w, const char *value);
 bool secret_is_named(const char *name);
 /* The value of an OCF agent's parameter without its secrets, which may also be among options. The caller frees it. */
 char *secret_parameter(const char *name, const char *value);
+/* A word that follows the value of `setting` in a syntax error, and may be the rest of that value. The caller frees the result. */
+char *secret_stray_word(const char *setting, const char *word);
+/* Passes the secrets of the configuration to redact_add(). */
+void secret_register(const struct config *c);

@@ -13,11 +13,26 @@ static const char *find_any(const char *text, const char *end, const char *chara
         return text;
 }
 
+/* In http://anna:a/b@host/, the password contains a '/', so its first part looks like an invalid port. */
+static bool has_unescaped_password(const char *host, const char *path, const char *end)
+{
+        const char *port = find_any(host, path, ":");
+
+        return *host != '[' && port < path && port + 1 + strspn(port + 1, "0123456789") < path &&
+               find_any(path, end, "@") < end;
+}
+
 void url_print_masked(const char *url, size_t length, bool hide_path, FILE *to)
 {
         const char *end = url + length, *scheme_end = memmem(url, length, "://", 3);
         const char *host = scheme_end ? scheme_end + 3 : url, *path = find_any(host, end, "/?#");
-        const char *at = memrchr(host, '@', (size_t)(path - host)), *query = find_any(path, end, "?#");
+        const char *at = memrchr(host, '@', (size_t)(path - host));
+
+        if (!at && has_unescaped_password(host, path, end)) {
+                at = memrchr(path, '@', (size_t)(end - path));
+                path = find_any(at, end, "/?#");
+        }
+        const char *query = find_any(path, end, "?#");
 
         fprintf(to, "%.*s", (int)(host - url), url);
         if (at) {

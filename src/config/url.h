@@ -1,11 +1,11 @@
 /* url.h - the rules that apply to every URL in the configuration. */
 #pragma once
 
+#include "base/redact.h"
+
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdio.h>
-
-#define SECRET_SIGN "***"
 
 /* Prints the first `length` bytes of a URL, which may be invalid, without its password, query and fragment. A user name
  * without a password is hidden too, because it is usually a token. With `hide_path`, the path is a secret as well. */

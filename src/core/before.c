@@ -9,6 +9,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "cluster/maintenance.h"
+#include "config/secret.h"
 #include "main/state.h"
 
 #include <errno.h>
@@ -52,6 +53,7 @@ static bool go_on_with(struct core *core, const char *path)
         text_copy(before->path, sizeof(before->path), core->config->path);
         config_free(core->config);
         core->config = before;
+        secret_register(before);
         core->self = self;
         return true;
 }

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/privilege.h"
 #include "base/text.h"
+#include "config/secret.h"
 #include "core/admin.h"
 #include "core/held.h"
 #include "core/problems.h"
@@ -32,6 +33,7 @@ static int read_config(struct core *core)
         core->config = config_load_at_start(core->options.config, on_mistake, NULL, &good);
         if (!core->config)
                 return HAVEND_EXIT_CONFIG;
+        secret_register(core->config);
         if (!good)
                 log_warning(
                         "%s: starting despite the errors above, because an earlier release accepted this file; fix the errors, or 'haven reload' will reject the file",

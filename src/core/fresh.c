@@ -2,6 +2,7 @@
 
 #include "base/text.h"
 #include "child/beside.h"
+#include "config/secret.h"
 
 #include <errno.h>
 #include <sched.h>
@@ -85,6 +86,8 @@ static void work(void *user)
         if (!to)
                 abort();
         f->config = config_load(r->path, on_mistake, to);
+        if (f->config)
+                secret_register(f->config);
         if (f->config && key_load(f->config->key_path, &f->keys, reason) < 0) {
                 fprintf(to, "%s\n", reason);
                 config_free(f->config);

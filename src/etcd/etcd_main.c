@@ -10,6 +10,7 @@
 #include "base/privilege.h"
 #include "base/text.h"
 #include "child/sandbox.h"
+#include "config/url.h"
 #include "etcd/exchange.h"
 
 #include <errno.h>
@@ -84,9 +85,25 @@ static int64_t number(const json_t *object, const char *name)
         return text ? strtoll(text, NULL, 10) : json_integer_value(json_object_get(object, name));
 }
 
+/* Writes the current endpoint, without its password, to reply.text. Returns the length. */
+static size_t name_endpoint(struct asker *a)
+{
+        const char *url = a->endpoints[a->endpoint];
+        FILE *to = fmemopen(a->reply.text, sizeof(a->reply.text), "w");
+
+        if (!to)
+                abort();
+        url_print_masked(url, strlen(url), false, to);
+        fclose(to);
+        a->reply.text[sizeof(a->reply.text) - 1] = '\0';
+        return strlen(a->reply.text);
+}
+
 static int fail(struct asker *a, const char *what)
 {
-        text_format(a->reply.text, sizeof(a->reply.text), "%s: %s", a->endpoints[a->endpoint], what);
+        size_t n = name_endpoint(a);
+
+        text_format(a->reply.text + n, sizeof(a->reply.text) - n, ": %s", what);
         text_clean(a->reply.text);
         return -EPROTO;
 }
@@ -326,7 +343,7 @@ static void ask(struct asker *a)
         if (error)
                 a->reply.result = ETCD_FAILED;
         else
-                snprintf(a->reply.text, sizeof(a->reply.text), "%s", a->endpoints[a->endpoint]);
+                name_endpoint(a);
 }
 
 /* Read while we still are root: a private key is root's. */

@@ -1,5 +1,6 @@
 #include "fence/agent.h"
 
+#include "base/redact.h"
 #include "base/text.h"
 #include "child/child.h"
 #include "config/fence_agents.h"
@@ -185,6 +186,7 @@ int agent_prepare(const struct config *c, const struct config_fence *f, int node
 /* STONITH plugins differ in the name of this parameter. */
 static bool add_password(struct agent *a, const char *password)
 {
+        redact_add(password, strlen(password));
         return add_value(a, "password", strlen("password"), password) &&
                (!a->plugin[0] || add_value(a, "passwd", strlen("passwd"), password));
 }
@@ -308,6 +310,7 @@ static void find_cause(const struct agent_call *call, char cause[static AGENT_TE
                 text_format(cause, AGENT_TEXT, "%.*s", (int)strcspn(error, "\n"), error);
         else
                 last_line(call->output, cause, AGENT_TEXT);
+        redact(cause);
         free(output);
 }
 

@@ -25,7 +25,7 @@ haven_witness = executable('haven-witness', '../witness/file.c', '../witness/mai
 
 # Reads what etcd answers, and carries libcurl.
 haven_etcd = executable('haven-etcd', '../etcd/etcd_main.c', include_directories: inc,
-                        dependencies: [base, cluster, curl, jansson, sodium], link_with: sandbox_lib, link_whole: helper_lib, install: true, install_dir: libexecdir)
+                        dependencies: [base, cluster, config_check, curl, jansson, sodium], link_with: sandbox_lib, link_whole: helper_lib, install: true, install_dir: libexecdir)
 
 # Speaks to mail servers and webhooks, and carries libcurl.
 haven_alert = executable('haven-alert', '../alert/alert_main.c', '../alert/mail_probe.c', '../alert/mail_send.c', '../alert/mail_text.c',

@@ -2,6 +2,7 @@
 
 #include "base/duration.h"
 #include "base/log.h"
+#include "base/redact.h"
 #include "base/text.h"
 #include "monitor/packet.h"
 
@@ -405,6 +406,8 @@ static void on_socket(uv_poll_t *poll, int status, int events)
                         return;
                 }
                 c->silent_ticks = 0;
+                if (p.type == PACKET_REPORT)
+                        redact(p.said);
                 checks += take_packet(c, link, &p);
                 if (c->link != link)
                         return; /* on_result stopped the last check */

@@ -1,5 +1,6 @@
 #include "resource/action.h"
 
+#include "base/redact.h"
 #include "base/text.h"
 #include "resource/handle.h"
 #include "resource/spawn.h"
@@ -85,7 +86,7 @@ static void shown_output(const struct action *a, char text[static SHOWN + 1])
         while (n > 0 && text[n - 1] == ' ')
                 n--;
         text[n] = '\0';
-        text_clean(text);
+        redact(text_clean(text));
 }
 
 static void finish(struct action *a, int status)

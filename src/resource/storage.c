@@ -2,6 +2,7 @@
 #include "resource/storage.h"
 
 #include "base/mounts.h"
+#include "base/redact.h"
 #include "base/text.h"
 #include "problem/readiness.h"
 #include "resource/filesystem.h"
@@ -181,6 +182,7 @@ static bool parse_finding(const char *text, struct finding *ret_finding)
                         ret_finding->type = reported_types[i];
                         text_copy(ret_finding->node, sizeof(ret_finding->node), node);
                         text_copy(ret_finding->cause, sizeof(ret_finding->cause), cause);
+                        redact(ret_finding->cause);
                         return true;
                 }
         return false;

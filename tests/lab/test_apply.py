@@ -298,7 +298,7 @@ def test_a_report_has_all_nodes_and_no_secret(site):
         service page { check http { url = "http://user:Plant1ed@%h:9/health?api_key=Plant2ed" } }
         service login { check command { command = "/bin/ls /missing/Plant1ed" interval = 1s } } }
 ''')
-    wait_for(lambda: "Plant1ed" in c.run("alpha", "checks", check=False).stdout, 60, "a program that quotes the password")
+    wait_for(lambda: "/missing/***" in c.run("alpha", "checks", check=False).stdout, 60, "a program that quotes the password")
     c["gamma"].stop()
     c.wait_node("gamma", "offline")
     assert "node gamma is missing" in c.run("alpha", "report", "/run/report.tar").stdout

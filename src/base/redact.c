@@ -1,0 +1,71 @@
+#include "base/redact.h"
+
+#include <pthread.h>
+#include <stdlib.h>
+#include <string.h>
+
+struct secret {
+        struct secret *next;
+        size_t length;
+        char text[];
+};
+
+/* One list for each first byte. Longer secrets come first, because one secret can be the beginning of another. */
+static struct secret *secrets[256];
+static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+
+static void insert(const char *secret, size_t length)
+{
+        struct secret **place = &secrets[(unsigned char)secret[0]];
+
+        for (; *place && (*place)->length >= length; place = &(*place)->next)
+                if ((*place)->length == length && memcmp((*place)->text, secret, length) == 0)
+                        return;
+        struct secret *s = malloc(sizeof(*s) + length);
+        if (!s)
+                abort();
+        s->next = *place;
+        s->length = length;
+        memcpy(s->text, secret, length);
+        *place = s;
+}
+
+void redact_add(const char *secret, size_t length)
+{
+        if (length < REDACT_MIN)
+                return;
+        pthread_mutex_lock(&lock);
+        insert(secret, length);
+        pthread_mutex_unlock(&lock);
+}
+
+/* The length of the secret at the start of `text`, or 0. */
+static size_t match(const char *text, size_t left)
+{
+        for (const struct secret *s = secrets[(unsigned char)text[0]]; s && left >= REDACT_MIN; s = s->next) {
+                size_t n = s->length < left ? s->length : left;
+                if (memcmp(text, s->text, n) == 0)
+                        return n;
+        }
+        return 0;
+}
+
+char *redact(char *text)
+{
+        const char *from = text, *end = text + strlen(text);
+        char *to = text;
+
+        _Static_assert(sizeof(SECRET_SIGN) <= REDACT_MIN, "the text never grows");
+        pthread_mutex_lock(&lock);
+        while (from < end) {
+                size_t n = match(from, (size_t)(end - from));
+                if (n > 0)
+                        to = stpcpy(to, SECRET_SIGN);
+                else
+                        *to++ = *from;
+                from += n > 0 ? n : 1;
+        }
+        pthread_mutex_unlock(&lock);
+        *to = '\0';
+        return text;
+}
