@@ -249,7 +249,8 @@ GlusterFS traffic is not encrypted. Give the nodes a private network, and block 
 
 Run *haven mirror* as root on any node of the mirror's group. _PATH_ is a mirrored directory, or a file or directory inside one. Without
 _PATH_, an operation applies to all mirrors. The exit status is 1 if the operation fails or a node does not answer, and 3 if this machine
-does not run the mirror. With *--json*, each line of output is one JSON object with the member *mirror*. If a file name is not printable
+does not run the mirror. With *--json*, each line of output is one JSON object with the members *mirror* and *changed* (see
+*haven-scripts*(7)). If a file name is not printable
 UTF-8, *path* has a printable form, and *path_hex* has the exact bytes. The command uses a socket in the directory of havend's control
 socket, so specify *-s* if havend runs with *--run-dir*.
 

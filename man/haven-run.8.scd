@@ -13,6 +13,7 @@ haven-run - run a command together with a group, or under a cluster-wide lock
 # DESCRIPTION
 
 These commands of *haven*(8) make sure that a job, such as a cron job or a worker, runs on only one node of the cluster at a time.
+With *--json*, they print the outcome as a JSON object; see *haven-scripts*(7).
 
 # COMMANDS
 

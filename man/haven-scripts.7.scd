@@ -11,11 +11,9 @@ and the option *--wait* of *stop*, *start*, *standby* and *online* in *haven*(8)
 
 # JSON RESULTS
 
-Every command accepts *--json*, except *run* and *lock*, whose output is that of their _COMMAND_. The option does not change the exit
-status. The queries *status*, *health*, *watch*, *events*, *checks*, *lvs*, *prove*, *agents*, *files*, *disk show* and *disk measure*, and
-the commands *apply*, *rotate-key*, *report*, *database* and *mirror*,
-have formats of their own, and report errors on standard error. Every other command prints one line
-when it ends, also after a failure. The exception is a command line that cannot be parsed. The line is an object with these members:
+Every command accepts *--json*. The option does not change the exit status. Some commands have formats of their own; see *OTHER FORMATS*.
+Every other command prints one line when it ends, also after a failure. The exception is a command line that cannot be parsed. The line is an
+object with these members:
 
 *ok*
 	True if the exit status is 0.
@@ -38,11 +36,35 @@ when it ends, also after a failure. The exception is a command line that cannot 
 *active* adds the members *active* and *node*. *version* adds *haven* and, if havend is running, *havend*, each with the members *version*
 and *revision*. *token* adds *token*. Before it waits, *invite* prints an additional line with the members *address* and *token*.
 
+For *run* and *lock*, put *--json* before _COMMAND_. The standard output of _COMMAND_ then goes to standard error, so that standard output
+contains only the object. The additional member *exit_status* is the exit status of _COMMAND_, or null if haven has not tried to start it.
+*changed* is true unless *exit_status* is null. *code* is *command-failed* if _COMMAND_ has failed, *terminated* if the group has left or the
+lock was lost, *conflict* if another node or program has the group or lock, and *not-run* if anything else has prevented the start.
+
+# OTHER FORMATS
+
+The following commands print the JSON that their manual pages describe, and report errors on standard error.
+
+*status*, *health*, *watch*, *events*, *checks*, *lvs*, *prove*, *agents*, *files*, *disk show*, *disk measure*, *apply --list*, *report*
+	These queries do not change the cluster, and have no member *changed*. *agents --try* and *files* with *--force*, *--accept-loss* or
+	*--receiver* print the object that is described above.
+
+*apply*, *rotate-key*
+	One object with the member *changed*.
+
+*database*
+	One object per line. Except for *database status*, the last line has the member *changed*. It is true even after a failure, because some
+	steps might have been taken.
+
+*mirror*
+	One object per line, each with the member *changed*. It is true for a file that was restored or repaired, and for a summary that counts
+	such a repair. The command has changed something if any line says so.
+
 # REPEATING A COMMAND
 
-A command that requests a state can be repeated safely. If there is nothing to undo, *enable*, *unlock* and *confirm* change nothing and exit
-with status 1. Use *--if-missing* to repeat *init* and *keygen*. Each call of *restart*, *drill*, *fence*, *keygen --rotate* and *move*
-without a _NODE_ acts again.
+A command that requests a state can be repeated safely. If there is nothing to undo, *enable*, *unlock*, *confirm* and *mirror restore*
+change nothing and exit with status 1. Use *--if-missing* to repeat *init* and *keygen*. Each call of *run*, *lock*, *restart*, *drill*,
+*fence*, *rotate-key*, *keygen --rotate*, *database restart*, *database rebuild*, *agents --try* and *move* without a _NODE_ acts again.
 
 # EXAMPLES
 

@@ -611,7 +611,7 @@ A duration is a number followed by one of the units *us*, *ms*, *s*, *m*, *h* or
 *haven status --json* prints one object, and *haven events --json* prints one object per event. Later releases might add members (keys) to
 these objects, but never rename existing ones. *STATUS AND EVENT OBJECTS* in *haven-socket*(7) describes the members.
 
-Every command except *run* and *lock* accepts *--json*. *haven-scripts*(7) describes the output, which tells whether a command has changed
+Every command accepts *--json*. *haven-scripts*(7) describes the output, which tells whether a command has changed
 anything.
 
 # EXIT STATUS

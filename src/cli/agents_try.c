@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "cli/result.h"
 #include "config/ocf.h"
+#include "config/secret.h"
 
 #include <limits.h>
 #include <stdlib.h>
@@ -163,6 +164,8 @@ static enum cli_status try_resource(const struct arguments *a, const struct conf
         agent_make_notes();
         json_t *meta = agents_describe(r->agent, why);
         t->meta = meta;
+        if (meta)
+                result_changed();
         status = meta ? run_steps(t) : cli_fail("%s", why);
         json_decref(meta);
         free(t);
@@ -201,6 +204,7 @@ enum cli_status agents_try(const struct arguments *a, const char *what, const ch
 
         if (!c)
                 return CLI_NOT_DONE;
+        secret_register(c);
         for (size_t g = 0; g < c->group_count; g++)
                 for (size_t i = 0; i < c->group[g].resource_count && !found; i++) {
                         const struct config_resource *r = &c->group[g].resource[i];

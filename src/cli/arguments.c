@@ -80,9 +80,7 @@ const char *arguments_option_name(enum cli_option option)
 
 static bool allowed(const struct command *c, int option)
 {
-        if (option == OPTION_JSON) /* the output of `haven run` and `haven lock` belongs to their COMMAND */
-                return c->run != command_run && c->run != command_lock;
-        return option == OPTION_HELP || (c->options & 1ULL << option);
+        return option == OPTION_HELP || option == OPTION_JSON || (c->options & 1ULL << option);
 }
 
 /* The option named at the start of `text` (the `n` characters before '=' or the end), or -1. */
@@ -113,7 +111,8 @@ static enum cli_status take_option(const struct command *c, int argc, char **arg
         do {
                 size_t n = is_long ? strcspn(p, "=") : 1;
                 int i = is_long ? find_long(c, p, n) : find_short(c, *p);
-                if (i == -1 && a->count > 1 && strstr(c->arguments, "COMMAND..."))
+                /* After the name of a COMMAND, --json is more likely meant for that COMMAND. */
+                if ((i == -1 || i == OPTION_JSON) && a->count > 1 && strstr(c->arguments, "COMMAND..."))
                         return command_usage_error(
                                 c,
                                 "unknown option '%s'; put '--' before a COMMAND that has options of its own",

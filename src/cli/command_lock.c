@@ -46,7 +46,7 @@ static int say_why(const struct run *r, const char *directory, int error)
                         name);
         else if (isatty(STDERR_FILENO))
                 cli_fail("lock %s is held on node %s; the command was not run", name, r->role.node);
-        return conflict ? r->conflict_status : CLI_NOT_RUN;
+        return conflict ? run_conflict(r) : CLI_NOT_RUN;
 }
 
 /* `waits`: also while another has it. */

@@ -59,7 +59,7 @@ static int run(struct run *r, const char *directory, bool wait)
         if (r->role.state == HAVEN_ACTIVE)
                 status = run_command(r, directory);
         else if (!error && r->role.node[0] && run_node_has_lease(directory))
-                status = r->conflict_status;
+                status = run_conflict(r);
         close(lock);
         return status;
 }

@@ -36,7 +36,7 @@ void mirror_report_error(struct mirror_run *run, int node);
  * path: as JSON with --json, otherwise with `print`. `none` is the message for an empty result. */
 void mirror_print_rows(struct mirror_run *run, json_t *request,
                        void (*print)(const struct mirror_run *run, const json_t *row), const char *none);
-/* Prints a row as one line of JSON, with the member "mirror" and with an absolute "path". */
+/* Prints a row as one line of JSON, with the members "mirror" and "changed", and with an absolute "path". */
 void mirror_print_json(const struct mirror_run *run, const json_t *row);
 /* Prints the absolute path of a row. */
 void mirror_print_path(const struct mirror_run *run, const json_t *row);

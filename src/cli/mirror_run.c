@@ -196,12 +196,20 @@ static void absolute_path(const struct mirror_run *run, const json_t *row, char 
                 path[n - 1] = '\0';
 }
 
+/* "repaired" is a flag in the row of a file, and a count in a summary. */
+static bool reports_change(const json_t *row)
+{
+        return json_is_true(json_object_get(row, "repaired")) || cli_number(row, "repaired") > 0 ||
+               strcmp(cli_text(row, "state"), "restored") == 0;
+}
+
 void mirror_print_json(const struct mirror_run *run, const json_t *row)
 {
         json_t *copy = json_deep_copy(row);
         char path[PATH_SIZE];
 
         json_object_set_new(copy, "mirror", json_string(run->mirror->name));
+        json_object_set_new(copy, "changed", json_boolean(reports_change(row)));
         if (json_object_get(row, "path")) {
                 absolute_path(run, row, path);
                 request_set_name(copy, "path", path);

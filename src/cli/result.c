@@ -78,6 +78,14 @@ enum cli_status result_changed_if_done(enum cli_status status)
         return status;
 }
 
+void result_leave(void)
+{
+        if (!result)
+                return;
+        dup2(err.original, STDOUT_FILENO);
+        dup2(err.original, STDERR_FILENO);
+}
+
 void result_progress(json_t *object)
 {
         if (result && json_dumpfd(object, out.original, JSON_COMPACT) == 0)
@@ -115,7 +123,8 @@ static void describe_failure(enum cli_status status, const json_t *messages)
 
         if (!json_object_get(result, "error"))
                 result_set("error", json_string(first ? first : "the command failed; see the member 'text'"));
-        if (status == CLI_USAGE || status == CLI_NO_DAEMON)
+        /* With "exit_status", the status is that of a user's program, or was chosen by the user. */
+        if ((status == CLI_USAGE || status == CLI_NO_DAEMON) && !json_object_get(result, "exit_status"))
                 result_set("code", json_string(status == CLI_USAGE ? "usage" : "no-daemon"));
         else if (!json_object_get(result, "code"))
                 result_set("code", json_string("failed"));

@@ -18,6 +18,8 @@ void result_set(const char *key, json_t *value);
 void result_changed(void);
 /* Calls result_changed() if `status` is CLI_DONE. Returns `status`. */
 enum cli_status result_changed_if_done(enum cli_status status);
+/* In a child process: sends both output streams, uncollected, to the original standard error. */
+void result_leave(void);
 /* Prints an intermediate object at once. Takes over the reference. */
 void result_progress(json_t *object);
 /* Writes a question to `usual`, or past the collected output to standard error. */

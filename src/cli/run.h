@@ -50,6 +50,8 @@ int run_look(struct run *r);
 void run_await(const struct run *r, instant due);
 /* Whether a signal has ended the wait for the group or lock. Prints a message if so. */
 bool run_was_ended(const struct run *r);
+/* Records for --json that another node or program has the group or lock. Returns the exit status for that case. */
+int run_conflict(const struct run *r);
 /* Runs the command, which is ended when the node has not any more what it runs with. An exit status. */
 int run_command(struct run *r, const char *directory);
 

@@ -1,5 +1,7 @@
 #include "cli/run.h"
 
+#include "cli/result.h"
+
 #include "cli/cli.h"
 
 #include <errno.h>
@@ -89,6 +91,7 @@ static void __attribute__((noreturn)) become(const struct run *r, const char *di
         const struct run_child *c = &r->child;
 
         die_with(parent);
+        result_leave();
         if (!c->shares_terminal)
                 setpgid(0, 0);
         if (!may_start(r, directory) || (c->user && !switch_user(c->user)))

@@ -2,6 +2,7 @@
 
 #include "base/text.h"
 #include "cli/cli.h"
+#include "cli/result.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -106,8 +107,13 @@ int run_command(struct run *r, const char *directory)
                         see_to_it(r);
         }
         int status = run_child_finish(&r->child);
-        if (!r->left)
+        result_changed();
+        result_set("exit_status", json_integer(status));
+        result_set("code", json_string(r->left ? "terminated" : "command-failed"));
+        if (!r->left) {
+                result_set("error", json_sprintf("the command exited with status %d", status));
                 return status;
+        }
         cli_fail(
                 r->name[0] == '@'
                         ? "this node no longer holds lock %s, so %s was terminated; look for the cause in 'haven events'"
@@ -164,12 +170,24 @@ enum cli_status run_take_options(struct run *r, const struct command *command, c
         if (conflict && !parse_exit_status(conflict, &r->conflict_status))
                 return command_usage_error(
                         command, "--conflict-exit-code: '%s' is not a number from 0 to 255", conflict);
+        result_set("exit_status", json_null());
+        result_set("code", json_string("not-run"));
         r->child.user = user ? getpwnam(user) : NULL;
         if (user && !r->child.user) {
                 cli_fail("--user: user '%s' does not exist on this machine", user);
                 return CLI_NOT_RUN;
         }
         return CLI_DONE;
+}
+
+int run_conflict(const struct run *r)
+{
+        bool is_lock = r->name[0] == '@';
+
+        result_set("code", json_string("conflict"));
+        result_set("error", json_sprintf(is_lock ? "lock %s is held on node %s" : "group %s runs on node %s",
+                                         r->name + is_lock, r->role.node));
+        return r->conflict_status;
 }
 
 bool run_open(struct run *r, const char *directory)

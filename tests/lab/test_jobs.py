@@ -1,4 +1,5 @@
 """`haven run` and `haven lock` as wrappers of ordinary jobs: the grace period, users, and the state that a process inherits."""
+import json
 import signal
 import sys
 
@@ -111,3 +112,27 @@ def test_a_conflict_has_another_exit_status_than_a_fault(cluster):
     c.lab.partition([c.machine("gamma")], [c.machine("alpha"), c.machine("beta")])
     wait_for(lambda: not c["gamma"].status()["quorum"]["held"], 30, "gamma has no quorum")
     assert (status_of(c, "gamma", *run), status_of(c, "gamma", *lock)) == (125, 125)
+
+
+def test_json_reports_the_outcome_apart_from_the_output_of_the_command(c):
+    def outcome(node, *words):
+        done = c.machine(node).run(*haven(c, node, words[0], "--json", *words[1:]), check=False)
+        result = json.loads(done.stdout)
+        assert result["ok"] == (done.returncode == 0) and result["ok"] != ("error" in result)
+        assert ("output" in done.stderr) == ("echo output" in words)
+        return done.returncode, result["changed"], result["exit_status"], result.get("code")
+
+    for words in ["run", "web", "--"], ["lock", "--wait", "60", "nightly", "--"]:
+        assert outcome("alpha", *words, "sh", "-c", "echo output") == (0, True, 0, None)
+        assert outcome("alpha", *words, "sh", "-c", "exit 3") == (3, True, 3, "command-failed")
+    assert outcome("alpha", "run", "missing", "--", "true") == (125, False, None, "not-run")
+    assert outcome("beta", "run", "-E", "2", "web", "--", "true") == (2, False, None, "conflict")
+    assert outcome("beta", "run", "-E", "0", "web", "--", "true") == (0, False, None, None)
+    assert status_of(c, "alpha", "run", "web", "true", "--json") == 2, "the option might be meant for the command"
+
+    script = ["sh", "-c", "echo ready; exec sleep 600"]
+    job = c.machine("alpha").start("job", *haven(c, "alpha", "lock", "--json", "--wait", "60", "held", "--", *script))
+    wait_for(lambda: "ready" in job.output(), 60, job.output)
+    assert outcome("beta", "lock", "--wait", "2", "held", "--", "true") == (125, False, None, "conflict")
+    c["alpha"].haven("unlock", "held")
+    wait_for(lambda: '"code":"terminated"' in job.output(), 60, job.output)

@@ -45,6 +45,8 @@ def test_a_deleted_directory_is_restored_with_its_attributes(cluster):
     assert s.mirror("beta", "restore", WWW + "/never", check=False).returncode == 1
     rows = s.mirror_rows("alpha", "restore", WWW)
     assert [row["path"] for row in rows if row["state"] != "restored"] == [WWW + "/shop/img/7"]
+    assert all(row["changed"] == (row["state"] == "restored") for row in rows)
+    assert not any(row["changed"] for row in s.mirror_rows("alpha", "restore", WWW, check=False))
     assert s.wait_alike("alpha") == files
     s.mirror("alpha", "wait")
     assert s.sh("alpha", DESCRIBE) == s.sh("beta", DESCRIBE) == description

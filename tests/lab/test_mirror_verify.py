@@ -46,6 +46,7 @@ def corrupt(s, node, name):
 def findings(s, *words):
     rows = s.mirror_rows("beta", "verify", *words, check=False)
     assert [row["node"] for row in rows if row["type"] == "summary"].count("beta") == 1, rows
+    assert all(row["changed"] == bool(row["repaired"]) for row in rows), rows
     return sorted((row["node"], os.path.basename(row["path"]), row["state"], row["repaired"]) for row in rows if row["type"] == "file")
 
 

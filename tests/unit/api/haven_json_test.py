@@ -16,8 +16,8 @@ def result(*words, **more):
     return answer
 
 
-def test_every_command_accepts_json_unless_it_runs_a_program():
-    assert [name for name in commands() if "--json" not in haven("--complete", name, "--").stdout] == ["run", "lock"]
+def test_every_command_accepts_json():
+    assert [name for name in commands() if "--json" not in haven("--complete", name, "--").stdout] == []
 
 
 def test_results_of_commands(daemon):  # noqa: F811
