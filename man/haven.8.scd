@@ -107,6 +107,10 @@ _leader_ is the node that makes decisions for the cluster; the leader is not nec
 	the check has no result yet; it does not mean that the check has failed. If another node runs the checks of a *watch* section, the
 	output shows the age and the text of a result only for failures.
 
+	With *--json*, the array *others* has the checks of the other nodes and of the groups that run there, which the dashboard shows too. Each
+	element has the members *node*, *group* (null for a check of the node), *name*, *state*, *age_us* and *text* (only for a failure). The
+	state is *unknown* if the node is offline, or runs a release that does not share its results.
+
 *checks* *--try* _CHECK_ [*--json*]
 	Runs a health check once and prints the result. _CHECK_ is written as described in *haven-checks*(7). havend need not be running. The
 	exit status is 1 if the check fails. Example: haven checks --try 'http { url = http://10.0.0.111/ }'

@@ -281,6 +281,7 @@ static void on_board(void *user, const struct board_record *r)
         case BOARD_REASON:
         case BOARD_DRILL: break;
         case BOARD_PROBLEM:
+        case BOARD_CHECK:
         case BOARD_NOTE: return; /* nobody is told of these */
         }
         soon(w);
@@ -526,6 +527,7 @@ static void on_tick(uv_timer_t *timer)
 
         core_watch_turn(w->core);
         watching_announce_problems(w, role_now(w, instant_now()));
+        watching_publish_checks(w);
 }
 
 /* --- life --- */

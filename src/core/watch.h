@@ -52,6 +52,10 @@ void watching_remember(struct watching *w, const struct watch_check_id *k);
 void watching_forget_strangers(struct watching *w);
 /* watch_problems.c: once a second. Records events and queues alerts for the changes in the list of problems. */
 void watching_announce_problems(struct watching *w, enum desk_role role);
+/* watch_checks.c: once a second. Shares the results of this node's checks and of its groups' checks. */
+void watching_publish_checks(struct watching *w);
+/* The checks that run on other nodes, as an array. */
+json_t *watching_report_checks(const struct watching *w);
 
 /* A watch as its runner has said. False: nobody has. */
 struct watch_summary {

@@ -182,6 +182,7 @@ json_t *core_watch_report(void *user)
         json_object_set_new(alerts, "waiting", json_integer((json_int_t)desk.waiting));
         json_object_set_new(alerts, "dropped", json_integer((json_int_t)desk.dropped));
         set_text(alerts, "text", desk.trouble);
+        json_object_set_new(report, "others", watching_report_checks(w));
         json_object_set_new(report, "watched", watched);
         json_object_set_new(report, "marks", report_marks(w, &time));
         json_object_set_new(report, "alerts", alerts);

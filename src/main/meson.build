@@ -112,7 +112,7 @@ haven_core = executable('haven-core', revision_h, '../core/access.c', '../core/a
                         '../core/problems_arbiter.c', '../core/problems_links.c',
                         '../core/maintenance.c', '../core/restart_resource.c', '../core/reading.c', '../core/reload.c', '../core/confirm.c', '../core/restart.c', '../core/run_cgroup.c', '../core/runs.c', '../core/started.c',
                         '../core/settings.c', '../core/state.c', '../core/survives.c', '../core/takeovers.c', '../core/turn.c', '../core/view.c', '../core/watch.c',
-                        '../core/notes.c', '../core/watch_drill.c', '../core/watch_past.c', '../core/watch_problems.c', '../core/watch_reason.c', '../core/watch_since.c',
+                        '../core/notes.c', '../core/watch_checks.c', '../core/watch_drill.c', '../core/watch_past.c', '../core/watch_problems.c', '../core/watch_reason.c', '../core/watch_since.c',
                         '../core/problems_monitoring.c', '../core/watch_view.c', '../core/web.c', '../core/writer.c',
                         c_args: main_args, include_directories: inc,
                         dependencies: [main_dep, cluster, config, heartbeat, takeover, resource, director, monitor, watch, alert, disk, fence, pill, api, libhaven_dep],

@@ -32,6 +32,7 @@ enum board_kind {
         BOARD_DRILL,      /* the last failover on purpose of a group */
         BOARD_NOTE,       /* what the copies of a promotable agent know of each other */
         BOARD_PROBLEM,    /* a problem that has been announced and has not cleared */
+        BOARD_CHECK,      /* the result of a check of a node or a group */
 };
 
 struct board_record {

@@ -1,8 +1,10 @@
 """Metrics and dashboard commands for locks, monitored hosts, real servers and the arbiter."""
+import json
+import os
 import shutil
 
 from lab import wait_for
-from lab.haven import group_text, haven_program
+from lab.haven import CALM, group_text, haven_program
 from lab.probe import ECHO_PORT
 from lab.tools import run, tool
 from lab.witness import Witness
@@ -98,3 +100,36 @@ def test_an_operator_stops_starts_clears_acknowledges_and_drains_in_the_browser(
     page.wait("document.querySelector('#locks li') && !document.querySelector('#checks li, #cluster .group, #directors table')")
     assert page.ask("[...document.querySelectorAll('#timeline li')].every((e) => e.textContent.includes('nightly'))")
     assert page.ask("document.querySelector('#trouble .grave') !== null"), "problems are not filtered"
+
+
+def test_the_dashboard_shows_the_checks_of_all_nodes(lab, cluster, browser):  # noqa: F811
+    flag = os.path.join(lab.directory, "flag")
+    run("touch", flag)
+    group = group_text("web", ["beta", "alpha"], lab.floating(), "check file { name = hosts  path = /etc/passwd }", failback="manual")
+    c = cluster(timing=CALM, extra="web { }\n", groups=[group],
+                links={"beta": "check file { name = flag  path = %s  penalty = 1  interval = 1s }" % flag})
+    let_others_in(c)
+    c.start()
+    if c.owner() != "beta":
+        c.move_when_fit("web", "beta")
+
+    def wait_others(*expected):
+        def others():
+            checks = json.loads(c["alpha"].haven("checks", "--json").stdout)
+            return [(o["node"], o["group"], o["name"], o["state"]) for o in checks["others"]]
+        wait_for(lambda: others() == list(expected), 60, lambda: "%s, not %s" % (expected, others()))
+
+    wait_others(("beta", None, "flag", "up"), ("beta", "web", "hosts", "up"))
+    wait_for(lambda: fetch(c.machine("alpha"), "http://127.0.0.1:6942/")[0] == 200, 30, "the dashboard")
+    page = browser(c.machine("alpha")).open("http://127.0.0.1:6942/")
+    rows = "[...document.querySelectorAll('#checks li')].map((li) => `${li.dataset.key}: ${li.className}`).sort().join() === '%s'"
+    page.wait(rows % "beta flag: up,web on beta hosts: up")
+    c.move_when_fit("web", "alpha")
+    os.unlink(flag)
+    page.wait(rows % "beta flag: down,web hosts: up")
+    wait_others(("beta", None, "flag", "down"))
+    c["beta"].stop()
+    page.wait(rows % "beta flag: unknown,web hosts: up")
+    run("touch", flag)
+    c["beta"].start()
+    wait_others(("beta", None, "flag", "up"))

@@ -12,7 +12,7 @@ const worstFirst = (a, b) => WORST[a.state] - WORST[b.state];
 /* For a user who may give commands, the name opens a dialog with those commands. */
 const drawName = (kind, object, text) => mayOrder() ? h("a", { href: `#${kind}/${encodeURIComponent(object)}`, class: "action" }, text) : text;
 
-/* Who runs a group looks at it; the others do not know. */
+/* The node that runs a group checks it, and might not have shared a result yet. */
 function verdict(c, group, self) {
     if (c.state === "unknown" && group?.node && group.node !== self)
         return `checked on ${group.node}`;
@@ -53,8 +53,10 @@ function drawWatched(t) {
 /* `all`: one by one, what the watches look at. */
 export function drawChecks(view, checks, all) {
     const own = (checks?.own ?? []).map((c) => [c, c.node]);
-    const groups = view.groups.flatMap((g) => g.checks.map((c) => [c, g.name, g]));
-    const rows = [...own, ...groups].filter(([c, where]) => matches(where, c.name, c.state, c.text))
+    const others = (checks?.others ?? []).map((c) => [c, c.group ? `${c.group} on ${c.node}` : c.node]);
+    const isShown = (c, g) => c.state !== "unknown" || !others.some(([o]) => o.group === g.name && o.name === c.name);
+    const groups = view.groups.flatMap((g) => g.checks.filter((c) => isShown(c, g)).map((c) => [c, g.name, g]));
+    const rows = [...own, ...others, ...groups].filter(([c, where]) => matches(where, c.name, c.state, c.text))
         .sort((a, b) => worstFirst(a[0], b[0])).map(([c, where, group]) => drawCheck(c, where, verdict(c, group, view.self)));
     const watched = (checks?.watched ?? []).filter((t) => matches(t.watch, t.service, t.host, t.state, t.text));
     const watches = view.watches.filter((w) => matches(w.name, w.text) || watched.some((t) => t.watch === w.name));

@@ -6,3 +6,4 @@ test('watch-depends', executable('test-watch-depends', 'depends_test.c', 'story.
 test('watch-problem-record', executable('test-watch-problem-record', 'problem_record_test.c', link_with: cluster_sample,
                                         c_args: '-DGOLDEN="@0@"'.format(meson.current_source_dir() / 'golden'),
                                         dependencies: [watch, cluster, problem, cmocka]))
+test('watch-check-record', executable('test-watch-check-record', 'check_record_test.c', dependencies: [watch, cmocka]))
