@@ -27,6 +27,7 @@ Even in maintenance mode, haven stops resources in the following three cases, be
 
 - You stop havend on a node. havend then stops that node's groups, because the other nodes will assume that these groups no longer run.
   The groups start again when maintenance ends. To restart or upgrade havend while the resources keep running, use *haven restart*.
+  To stop havend and leave them running, use *haven detach*.
 - A node cannot renew its time-limited permission to run groups (its lease), for example because it has no quorum. The node then stops
   every group that must not run on two nodes at once.
 - havend starts, or a reload adds a group. If havend was not managing the group before, it stops any of the group's resources that are
@@ -80,6 +81,59 @@ haven only reports failures of the resource and of the group's health checks. It
 resource is listed later and the resource in maintenance is running. The group does not fail back. Unlike a group in maintenance, it
 still fails over and obeys *haven move*, *haven stop* and *haven standby*, and haven then stops and starts the resource with the group.
 
+# STOPPING HAVEND WHILE RESOURCES KEEP RUNNING
+
+*haven detach*
+
+Stops havend on this node and leaves the node's groups running. The node is then _detached_. When you start havend again, it adopts the
+resources without restarting them, and haven manages the groups again. To upgrade haven, prefer *haven restart*, which keeps failover
+available.
+
+While a node is detached:
+
+- Its groups are not monitored and do not fail over, even if the node fails. Commands treat the node as if it were in maintenance.
+- The other nodes show the groups in the state *unknown*, and list the problem *node-detached*.
+- The node does not vote, and its watchdog is disarmed. *haven active* reports no active group there, and the node serves no dashboard.
+- Its virtual IPs have no time limit. Nothing restores an address that is removed, for example by a restart of the network.
+- Do not change the resources of the node's groups in the configuration, and do not rename or remove those groups or the node. The other
+  nodes refuse such a reload, and *haven apply* refuses such a change.
+- A group on this node is not restarted, even afterwards, if a group in its *restart-with* setting restarts or moves in the meantime.
+- A group with the setting *instances* might start another instance in place of the one on this node.
+
+The command is refused, and names the cause, unless all of the following are true:
+
+- All nodes are online, can save their state, and run a release that supports the command. Only one node can be detached at a time.
+- The other nodes have a quorum without this node.
+- Every group that is assigned to this node is in the state *started*, and no group is moving to or from this node.
+- No group that lists this node has a resource that depends on havend: *postgresql*, *mariadb*, *drbd*, *mirror*, *gluster*, *director*,
+  *realserver*, or a promotable OCF agent.
+- No program on this node holds a lock or runs under *haven run*, and no reload is waiting for confirmation.
+- Fencing of this node, if configured, cuts its power. A fence device that only revokes access to storage or disables a switch port would
+  leave the groups running, and therefore needs a power device at the same *level*.
+- The watchdog, if there is one, can be disarmed. havend has a writable cgroup, and is not process 1 of a container.
+
+After the first use, the cluster cannot be downgraded to a release without this feature.
+
+A small process, *haven-detached*, keeps havend's shared memory in the meantime. Under systemd, that process and the resources' processes
+move from havend.service to a scope unit named haven-detached-_PID_.scope. If havend cannot start, for example because of a
+configuration error, the node stays detached. If havend starts but has no quorum, the groups keep running until it has one. If
+*haven-detached* is killed, the *process* resources end, and the next havend stops the other resources before the groups start again.
+
+## If a detached node fails or reboots
+
+The other nodes cannot tell a detached node from a failed one, so the groups stay down until one of the following happens:
+
+- havend starts on the node again.
+- You run *haven fence* _NODE_. A poison pill (*agent = disk*) does not work on a detached node.
+- You power the node off and run *haven confirm-off* _NODE_. Do not run this command while the machine is on: a detached node sends no
+  heartbeats, so haven cannot check your statement, and the groups would run on two nodes.
+
+haven does not fence a detached node automatically. The exception is *arbiter fence*: if haven-core restarts on the other node, that node
+needs to power the detached node off to regain its quorum.
+
+Start havend before you shut a detached node down. Otherwise systemd terminates all resources at once instead of in the order of their
+group, and the groups do not move.
+
 # EXAMPLES
 
 Upgrade nginx without causing a failover:
@@ -88,6 +142,13 @@ Upgrade nginx without causing a failover:
 haven maintenance resource web nginx on 30m "nginx upgrade"
 apt-get install nginx
 haven maintenance resource web nginx off
+```
+
+Stop havend without interrupting the services, and start it again later:
+
+```
+haven detach
+systemctl start havend
 ```
 
 # SEE ALSO

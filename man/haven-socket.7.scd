@@ -102,6 +102,8 @@ false.
 :  none
 |  restart
 :  [group, resource] (both, or neither)
+|  detach
+:  none
 |  fence, confirm-off
 :  node, [text]
 |  ack, disable
@@ -201,8 +203,8 @@ never renamed, but new members might be added.
 	For a heartbeat link: *up*, *late* (no heartbeat for the time in the *warn* setting), *one-way-in* (this node receives from the peer,
 	but the peer does not receive from this node), *one-way-out* (the reverse) or *down*.
 
-	For a group: *started*, *starting*, *stopping*, *stopped*, *failed* or *blocked* (haven cannot start the group safely, for example
-	because an unreachable node might still be running it).
+	For a group: *started*, *starting*, *stopping*, *stopped*, *failed*, *blocked* (haven cannot start the group safely, for example
+	because an unreachable node might still be running it) or *unknown* (its node is detached; see *haven-maintenance*(7)).
 
 	The object *gate* describes the kernel packet filter (eBPF) that blocks this node's virtual IPs when the node's permission to run them
 	(its lease) expires. The state of the filter is *in-force* (active), *incomplete* (not attached to every interface), *impossible*

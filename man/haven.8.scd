@@ -351,6 +351,10 @@ takes two to four bytes).
 	- An ldirectord configuration file is invalid.
 	- etcd's storage is full while the cluster depends on etcd (*arbiter etcd*) for quorum, because the other node is offline.
 
+*detach*
+	Stops havend on this node and leaves the node's groups running. The groups are not monitored and do not fail over until you start havend
+	again. See *haven-maintenance*(7) for the conditions, and for what to do if the node fails in the meantime.
+
 *restart* _GROUP_ _RESOURCE_
 	Restarts one resource, and waits until the group is running again. Run the command on the node where the group is running. _RESOURCE_
 	is the name of a *service*, *process*, *script*, *ocf*, *filesystem* or *nfs* section; promotable agents are not supported. For a

@@ -278,6 +278,11 @@ network namespace, because CAP_NET_RAW and CAP_NET_ADMIN do not apply to the hos
 *SIGHUP*
 	Reloads the configuration, as *haven reload* does.
 
+# EXIT STATUS
+
+havend exits with status 0 after a graceful shutdown, 1 after a failure, 2 if an administrator must fix the cause before it can start, and
+3 after *haven detach* (see *haven-maintenance*(7)). systemd does not restart havend after status 2 or 3.
+
 # FILES
 
 _/etc/haven/haven.conf_
@@ -320,6 +325,9 @@ _/run/haven/disk.lock_, _/run/haven/pill.lock_, _/run/haven/pill.taken_
 	The two _.lock_ files are the lock files of the processes that access the shared disk. Another node can fence this machine by writing a
 	reset request (a poison pill) to the shared disk. The file _pill.taken_ records that this machine has read such a request and is about
 	to reset itself.
+
+_/var/lib/haven/detached_, _/run/haven/detached_
+	These files exist while the node is detached. They tell the next havend where to find the running resources.
 
 _/var/lib/haven/boot_, _/var/lib/haven/cluster_
 	The data that the node must remember across reboots (its persistent state). The files record how many times havend has been started, and

@@ -8,6 +8,7 @@ sim_sources = files(
   'scenarios_replicas.c',
   'stage_copies.c',
   'scenarios_dependents.c',
+  'scenarios_detach.c',
   'scenarios_disk.c',
   'scenarios_etcd.c',
   'scenarios_documents.c',
@@ -82,6 +83,7 @@ schedules = {
   'random-dependents': ['--seeds', plain ? '1:300' : '1:20', '--dependents', '--arbiter', 'all'],
   'random-maintenance': ['--seeds', plain ? '1:300' : '1:20', '--maintenance', '--arbiter', 'all'],
   'random-migration': ['--seeds', plain ? '1:300' : '1:20', '--migration', '--arbiter', 'all'],
+  'random-detach': ['--seeds', plain ? '1:300' : '1:20', '--detach', '--arbiter', 'all'],
   'jitter': ['--seeds', plain ? '1:100' : '1:8', '--arbiter', 'all', '--nodes', '2:4', '--jitter'],
 }
 foreach name, arguments : schedules

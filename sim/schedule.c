@@ -161,6 +161,7 @@ static void make_whole(struct schedule *s)
         world_arbiter_mend(s->w);
         world_stop_flapping(s->w);
         for (uint8_t i = 0; i < s->c.nodes; i++) {
+                world_attach(s->w, i);
                 world_isolate(s->w, i, false);
                 world_disk(s->w, i, SPAN_ZERO, false);
                 world_trouble(s->w, i, (struct trouble){0});
@@ -228,6 +229,9 @@ static void take_back_orders(struct schedule *s)
                 if (d.member[i].maintenance.on)
                         order_and_wait(s, ORDER_NODE_MAINTENANCE_OFF, 0, i);
         }
+        for (uint8_t i = 0; i < d.member_count; i++)
+                if (d.member[i].detached && !world_up(s->w, i))
+                        order_and_wait(s, ORDER_CONFIRM_OFF, 0, i);
         if (d.maintenance)
                 order_and_wait(s, ORDER_MAINTENANCE_OFF, 0, NODE_NONE);
 }
@@ -514,6 +518,20 @@ static void change_maintenance(struct schedule *s)
         world_run(s->w, span_ms(world_random(s->w, 30)));
 }
 
+/* The next fault follows so soon that it can meet any step of the request. */
+static void detach_or_attach(struct schedule *s)
+{
+        uint8_t node = (uint8_t)world_random(s->w, s->c.nodes);
+
+        if (world_random(s->w, 2))
+                for (uint8_t i = 0; i < s->c.nodes; i++)
+                        world_attach(s->w, i);
+        else
+                world_detach(s->w, node);
+        s->faults++;
+        world_run(s->w, span_ms(world_random(s->w, world_random(s->w, 2) ? 20 : 500)));
+}
+
 static void trouble_begins(struct schedule *s)
 {
         uint32_t before = 0, moves = 0;
@@ -529,6 +547,8 @@ static void trouble_begins(struct schedule *s)
                         s->faults++;
                         world_run(s->w, span_ms(world_random(s->w, world_random(s->w, 2) ? 100 : 1500)));
                 }
+                if (s->detach)
+                        detach_or_attach(s);
                 schedule_fault(s);
                 world_run(s->w, span_ms(world_random(s->w, world_random(s->w, 4) ? 700 : 4000)));
         }
@@ -572,7 +592,8 @@ static struct schedule_result result_of(struct schedule *s)
 
 struct schedule_result schedule_run(const struct schedule_options *o, uint64_t seed, FILE *trace)
 {
-        struct schedule s = {.c = make_config(o, seed, trace), .maintenance = o->maintenance};
+        struct schedule s = {
+                .c = make_config(o, seed, trace), .maintenance = o->maintenance, .detach = o->detach};
         int64_t took = -1;
         uint32_t moves = 0;
 

@@ -17,6 +17,7 @@ struct schedule_options {
         bool replicas;    /* with asynchronous replicas, replicas that are never promoted, and strict mode */
         bool dependents;  /* with the settings `restart-with` or `instances` */
         bool migration;   /* group0 is migrated live, and often */
+        bool detach;      /* operators detach nodes */
         bool maintenance; /* of single groups and nodes */
         bool jitter;      /* nothing goes wrong, but machines wake late, as measured ones do */
         bool fixed;       /* then they keep heartbeat and dead, instead of choosing them */

@@ -13,6 +13,7 @@ struct schedule {
         uint32_t faults;
         uint32_t flaps;
         bool maintenance; /* as in struct schedule_options */
+        bool detach;      /* likewise */
         bool members;     /* they change */
         uint64_t out;     /* whom the files of some leave out */
 };

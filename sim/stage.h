@@ -23,7 +23,8 @@ extern const struct scenario scenarios_rules[], scenarios_strong[], scenarios_pa
         scenarios_moves[], scenarios_owner[], scenarios_leases[], scenarios_documents[], scenarios_arbiter[],
         scenarios_etcd[], scenarios_not_yet[], scenarios_memory[], scenarios_late[], scenarios_pace[],
         scenarios_copies[], scenarios_replaced[], scenarios_replicas[], scenarios_locks[],
-        scenarios_dependents[], scenarios_maintenance[], scenarios_migration[]; /* end: no name */
+        scenarios_dependents[], scenarios_detach[], scenarios_maintenance[],
+        scenarios_migration[]; /* end: no name */
 
 /* What must hold. The first that does not ends up in the report; the play goes on. */
 void expect(struct stage *s, bool ok, const char *format, ...) __attribute__((format(printf, 3, 4)));

@@ -182,6 +182,12 @@ uint32_t world_acknowledged(const struct world *w, uint8_t group);
 
 /* --- operators --- */
 void world_leave(struct world *w, uint8_t node);
+/* `haven detach`. The node may refuse. */
+void world_detach(struct world *w, uint8_t node);
+/* Whether havend has exited there and left the groups running. */
+bool world_is_detached(const struct world *w, uint8_t node);
+/* havend is started on such a node. */
+void world_attach(struct world *w, uint8_t node);
 void world_order(struct world *w, uint8_t node, struct order order);
 /* The configuration file of the node: a number of its own for each content, 0 the first. Bit 0: other
  * failback, bit 1: other preference (what runs everywhere, not on the last node), bit 2: the last group is

@@ -46,7 +46,7 @@ void world_restart_haven(struct world *w, uint8_t node, span back_after)
                 return;
         world_account(w, w->now);
         world_note_apart(w);
-        m->core_up = m->supervisor_paused = m->writes = false;
+        m->core_up = m->supervisor_paused = m->writes = m->detached = false;
         machine_wakes(w, m, w->now + 1);
         m->life++;
         for (uint8_t g = 0; g < HELD_MAX; g++) {
@@ -224,6 +224,22 @@ void world_refuse_probe(struct world *w, bool refuse)
 void world_leave(struct world *w, uint8_t node)
 {
         machine_step(w, &w->machine[node], &(struct cluster_event){.kind = CLUSTER_EV_LEAVE});
+}
+
+void world_detach(struct world *w, uint8_t node)
+{
+        machine_step(w, &w->machine[node], &(struct cluster_event){.kind = CLUSTER_EV_DETACH});
+}
+
+bool world_is_detached(const struct world *w, uint8_t node)
+{
+        return w->machine[node].powered && w->machine[node].detached;
+}
+
+void world_attach(struct world *w, uint8_t node)
+{
+        if (world_is_detached(w, node))
+                machine_boot_core(w, &w->machine[node], false);
 }
 
 void world_order(struct world *w, uint8_t node, struct order order)

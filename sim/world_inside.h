@@ -111,6 +111,7 @@ struct machine {
         int64_t due;        /* true time of the next CLUSTER_EV_TIME */
         int64_t release_at; /* true time at which the supervisor lets go, if nothing renews the lease */
 
+        bool detached; /* no havend runs, but its ledger is kept */
         uint32_t supervisor_pauses;
         int64_t clock_offset;
         double clock_rate, clock_inverse;

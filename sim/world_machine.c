@@ -3,10 +3,12 @@
 #include "world_migration.h"
 
 #include "base/text.h"
+#include "cluster/detach.h"
 
 #include <string.h>
 
 static void do_todo(struct world *w, struct machine *m);
+static void machine_end_core(struct world *w, struct machine *m);
 
 /* --- what a node's configuration says --- */
 
@@ -415,18 +417,20 @@ static void do_action(struct world *w, struct machine *m, const struct cluster_a
 static void write_ledger(struct world *w, struct machine *m)
 {
         const struct cluster_promise *p = cluster_promise(m->brain);
-        bool lease_moved = p->lease_end.us != m->ledger.lease_end.us;
+        instant deadline = cluster_promise_deadline(p);
+        bool lease_moved = deadline.us != m->ledger.lease_end.us;
 
         if (!instant_before(machine_clock(w, m), m->ledger.lease_end))
                 world_account(w, w->now); /* gates are closed up to now */
         memcpy(&m->ledger, p,
                offsetof(struct cluster_promise, tenure) + p->tenure_count * sizeof(p->tenure[0]));
+        m->ledger.lease_end = deadline;
         for (uint8_t g = 0; g < machine_settings(w, m)->group_count; g++)
                 if (p->tenure[g].hold >= HOLD_STARTING && p->tenure[g].hold != HOLD_STOPPING &&
                     p->tenure[g].hold != HOLD_STUCK)
-                        m->held[g].gate = p->lease_end;
+                        m->held[g].gate = deadline;
         if (m->held[WORLD_LOCK].exclusive && !m->held[WORLD_LOCK].orphan)
-                m->held[WORLD_LOCK].gate = p->lease_end;
+                m->held[WORLD_LOCK].gate = deadline;
         if (lease_moved)
                 supervisor_watch(w, m);
 }
@@ -434,6 +438,11 @@ static void write_ledger(struct world *w, struct machine *m)
 static void exit_core(struct world *w, struct machine *m)
 {
         world_account(w, w->now);
+        if (cluster_detach(m->brain)->state == DETACH_EXITING) {
+                machine_end_core(w, m);
+                m->detached = true;
+                return;
+        }
         m->core_up = m->powered = false;
         engine_power_off(w, m);
         supervisor_watch(w, m);
@@ -497,13 +506,13 @@ static void forget_released(const struct world *w, const struct machine *m, stru
                         p->tenure[i].hold = HOLD_NONE;
 }
 
-/* What runs everywhere, no lease ends: a core whose file does not name it any more goes on with the file
+/* What runs everywhere or on a detached node, no lease ends: a core whose file does not name it any more goes on with the file
  * before (src/core/before.c). */
 static void choose_file(const struct world *w, struct machine *m)
 {
         const struct held *last = &m->held[w->config.groups - 1];
 
-        if (m->file & 4 && last->exclusive && last->everywhere)
+        if (m->file & 4 && last->exclusive && (last->everywhere || m->ledger.detached))
                 m->file = m->file_used;
         m->file_used = m->file;
 }
@@ -522,7 +531,7 @@ void machine_boot_core(struct world *w, struct machine *m, bool first)
         world_note_apart(w);
         m->life++;
         m->core_up = true;
-        m->paused = m->writes = false;
+        m->paused = m->writes = m->detached = false;
         memset(m->hearing, 0, sizeof(m->hearing));
         choose_file(w, m);
         make_settings(w, m, &w->settings[machine_index(w, m)][m->settings_used]);
@@ -561,7 +570,7 @@ void machine_boot_haven(struct world *w, struct machine *m)
         machine_boot_core(w, m, true);
 }
 
-void machine_kill_core(struct world *w, struct machine *m, span back_after)
+static void machine_end_core(struct world *w, struct machine *m)
 {
         uint8_t node = machine_index(w, m);
 
@@ -573,6 +582,12 @@ void machine_kill_core(struct world *w, struct machine *m, span back_after)
         supervisor_watch(w, m);
         if (w->config.arbiter && w->config.arbiter->dies)
                 w->config.arbiter->dies(w, w->arbiter_memory, node, false);
-        world_happen(w, back_after,
-                     (struct happening){.kind = HAPPEN_CORE_BACK, .node = node, .life = m->life});
+}
+
+void machine_kill_core(struct world *w, struct machine *m, span back_after)
+{
+        machine_end_core(w, m);
+        world_happen(
+                w, back_after,
+                (struct happening){.kind = HAPPEN_CORE_BACK, .node = machine_index(w, m), .life = m->life});
 }

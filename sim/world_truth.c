@@ -283,6 +283,7 @@ static uint64_t digest(const struct document *d)
         for (uint8_t i = 0; i < d->member_count; i++) {
                 MIX(d->member[i].boot);
                 MIX(d->member[i].standby);
+                MIX(d->member[i].detached);
                 MIX(d->member[i].name);
         }
         MIX(d->voters);

@@ -63,6 +63,7 @@ static const struct {
         [REQUEST_DRILL] = {"drill", PART_GROUP, PART_TEXT | PART_FOR | PART_WHO},
         [REQUEST_UNLOCK] = {"unlock", PART_GROUP, 0},
         [REQUEST_FORESEE] = {"foresee", 0, PART_GROUP | PART_NODE},
+        [REQUEST_DETACH] = {"detach", 0, 0},
         [REQUEST_DATABASE] = {"database", PART_GROUP | PART_OPERATION, PART_NODE | PART_FOR | PART_LOSS},
         [REQUEST_ADMIN] = {"admin", PART_OPERATION, PART_FOR},
 };
@@ -258,7 +259,7 @@ enum api_error request_parse(const char *line, size_t n, struct request *ret_req
                         "unknown command '%.40s'; this havend knows: status watch "
                         "events explain move stop start clear standby online maintenance reload confirm "
                         "fence confirm-off restart ack silence disable enable checks lvs drain undrain drill "
-                        "unlock foresee database",
+                        "unlock foresee database detach",
                         name);
         } else {
                 r.kind = (enum request_kind)kind;

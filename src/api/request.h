@@ -47,6 +47,7 @@ enum request_kind {
         REQUEST_FORESEE,  /* changes nothing, but came later */
         REQUEST_DATABASE, /* changes nothing if `operation` is "status" */
         REQUEST_ADMIN,    /* of haven-admin */
+        REQUEST_DETACH,
 };
 
 struct request {

@@ -144,6 +144,7 @@ enum cli_status command_ack(const struct command *command, const struct argument
 enum cli_status command_silence(const struct command *command, const struct arguments *a);
 enum cli_status command_lvs(const struct command *command, const struct arguments *a);
 enum cli_status command_drain(const struct command *command, const struct arguments *a);
+enum cli_status command_detach(const struct command *command, const struct arguments *a);
 enum cli_status command_restart(const struct command *command, const struct arguments *a);
 enum cli_status command_explain(const struct command *command, const struct arguments *a);
 enum cli_status command_drill(const struct command *command, const struct arguments *a);

@@ -2,12 +2,14 @@
 
 #include "api/view.h"
 #include "base/instant.h"
+#include "main/alive.h"
 
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
 #define BACK_S  10 /* a core is back within its lease, well below a second */
+#define GONE_S  60 /* havend elects a new leader first, and waits for systemd */
 #define LOOK_MS 20
 
 /* Which core serves, counted by havend; -1: none answers. */
@@ -69,4 +71,31 @@ static enum cli_status restart_havend(const struct command *command, const struc
 enum cli_status command_restart(const struct command *command, const struct arguments *a)
 {
         return a->count > 0 ? command_restart_resource(command, a) : restart_havend(command, a);
+}
+
+/* If havend cannot complete the exit, it starts another core. */
+enum cli_status command_detach(const struct command *command, const struct arguments *a)
+{
+        const struct timespec pause = {.tv_nsec = LOOK_MS * 1000000L};
+        json_int_t boot = 0, boot_after = 0, before = core_number(a->socket, &boot);
+        json_t *answer;
+
+        enum cli_status status =
+                ask(a->socket, json_pack("{s:s}", "command", command->name), PATIENCE_ORDER_S, &answer);
+        if (status != CLI_DONE)
+                return status;
+        json_decref(answer);
+        instant end = instant_add(instant_now(), span_s(GONE_S));
+        while (!havend_is_detached(a->socket)) {
+                json_int_t core = core_number(a->socket, &boot_after);
+                if (core != -1 && (core != before || boot_after != boot))
+                        return cli_fail(
+                                "the node is not detached: havend is running again and has adopted the groups; see the system log ('journalctl -u havend') for the cause");
+                if (instant_reached(instant_now(), end))
+                        return cli_fail(
+                                "cannot confirm that the node is detached; see the system log ('journalctl -u havend')");
+                nanosleep(&pause, NULL);
+        }
+        printf("havend has exited; the groups on this node keep running without monitoring or failover until you start havend again\n");
+        return CLI_DONE;
 }

@@ -311,6 +311,13 @@ const struct command commands[] = {
          "  haven restart\n"
          "  haven restart web nginx\n",
          command_restart},
+        {"detach", "", 0, 0, 0, "stop havend on this node and leave its groups running",
+         "Stops havend without stopping any resource. Until havend is started again, the groups on this node\n"
+         "are not monitored and do not fail over, even if the node fails. All nodes must be online.\n"
+         "To upgrade havend without stopping it, use 'haven restart'. See haven-maintenance(7).\n\n"
+         "  haven detach\n"
+         "  systemctl start havend\n",
+         command_detach},
         {"check", "[FILE]", 0, 1,
          BIT(OPTION_PRINT) | BIT(OPTION_SECRETS) | BIT(OPTION_RUNNING) | BIT(OPTION_VALIDATE) |
                  BIT(OPTION_NODE),

@@ -42,6 +42,8 @@ static void say_witness(const char *path)
 /* systemd starts no havend without its file, and calls that a success. */
 static const char *remedy(const char *path)
 {
+        if (havend_is_detached(path))
+                return "this node is detached, so its groups are not monitored; start havend with 'haven check && systemctl start havend'";
         if (strcmp(path, CLI_SOCKET) == 0 && access(CLI_CONFIG, F_OK) == -1 && errno == ENOENT)
                 return "this machine is not a cluster node, because " CLI_CONFIG
                        " does not exist; use 'haven join' to join a cluster, or see the example in 'man "

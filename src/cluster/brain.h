@@ -17,6 +17,7 @@
  *     foresee           what may have to be taken soon is asked about early
  *     copies_settle     whose copies the owner of copied data counts on
  *     govern            the leader's decisions: the next version of the document
+ *     detach_settle     whether the groups of this node need a lease
  *     tenure_settle     what this node starts and stops
  *     copies_conclude   what engines of copied data are to do
  *     leave_settle      whether a node that leaves can go
@@ -27,6 +28,7 @@
 #pragma once
 
 #include "cluster/cluster.h"
+#include "cluster/detach.h"
 #include "cluster/migration_state.h"
 #include "cluster/placement.h"
 
@@ -50,7 +52,7 @@ struct peer_link {
 struct peer_facts {
         uint32_t members;
         uint64_t config;
-        bool invalid_voter, leaving, resigned, leads, left;
+        bool invalid_voter, leaving, resigned, leads, left, detached;
         uint32_t term;
         uint8_t feature_level;
         struct version newest, committed;
@@ -272,9 +274,9 @@ struct cluster {
         instant lead_lease_end; /* what a quorum's answers in this term give */
         instant lease_missed_since;
         struct version alone; /* newest version that we committed by a weak arbiter in place of a voter */
-        bool resigned, leaving, left;
+        bool resigned, leaving, left, quorum_told;
         instant resigned_at;
-        bool quorum_told;
+        struct detach detach;
 
         instant arbiter_needed_until;
         instant arbiter_due;

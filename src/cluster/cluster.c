@@ -233,6 +233,7 @@ static void settle(struct cluster *c)
         foresee(c);
         copies_settle(c);
         govern(c);
+        detach_settle(c);
         tenure_settle(c);
         copies_conclude(c);
         leave_settle(c);
@@ -310,7 +311,8 @@ void cluster_init(struct cluster *c, const struct cluster_settings *settings,
                                                          span_times(c->timing.stagger, settings->self)));
         c->known = start->first_core ? 0 : start->promise.heard;
         c->abreast = start->promise.abreast;
-        if (!start->first_core)
+        detach_resume(c);
+        if (!c->first_core)
                 note(c, NOTE_MEMBER, CODE_CORE_RESTARTED, node_name(c, settings->self),
                      "haven-core was restarted; running groups are not affected");
         tenure_adopt(c);
@@ -366,6 +368,7 @@ void cluster_step(struct cluster *c, const struct cluster_event *event, struct t
                 note(c, NOTE_MEMBER, CODE_NODE_LEAVING, node_name(c, c->settings->self),
                      "havend is stopping; first moving this node's groups to other nodes");
                 break;
+        case CLUSTER_EV_DETACH: detach_request(c); break;
         case CLUSTER_EV_FENCED: fencing_ended(c, event); break;
         case CLUSTER_EV_LOCK: lock_ask(c, event->text, event->yes); break;
         case CLUSTER_EV_PENALTY:

@@ -138,11 +138,18 @@ struct cluster_promise {
         instant last_answer; /* when this node last answered a leader, led, or started */
         bool leading;
         instant lease_end;
+        bool detached;  /* rule 39: what is held needs no lease */
         uint64_t heard; /* bit i: node i was heard since the supervisor started */
         bool abreast;   /* nobody can have gone on without this node since it had the newest document (K3) */
         uint8_t tenure_count;
         struct cluster_tenure tenure[CLUSTER_GROUPS_MAX];
 };
+
+/* When the supervisor and the kernel must end what is held. */
+static inline instant cluster_promise_deadline(const struct cluster_promise *p)
+{
+        return p->detached ? INSTANT_NEVER : p->lease_end;
+}
 
 /* What stands on disk. */
 struct cluster_state {
@@ -189,6 +196,7 @@ enum cluster_event_kind {
         CLUSTER_EV_ARBITER,        /* answer to todo.question */
         CLUSTER_EV_ORDER,          /* from an operator on this node */
         CLUSTER_EV_LEAVE,          /* give everything away, then end */
+        CLUSTER_EV_DETACH,         /* end, and leave the groups running (detach.h) */
         CLUSTER_EV_FENCED,   /* the end of ACTION_FENCE: `yes`: node is off, a query of its power confirmed it
                               */
         CLUSTER_EV_PENALTY,  /* `penalty`: by so much this node is less preferred by all groups */
@@ -381,7 +389,8 @@ enum group_state {
         GROUP_STOPPING,
         GROUP_STOPPED,
         GROUP_FAILED,
-        GROUP_BLOCKED
+        GROUP_BLOCKED,
+        GROUP_UNKNOWN /* on a detached node */
 };
 const char *node_state_name(enum node_state s);
 const char *link_state_name(enum link_state s);

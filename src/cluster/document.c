@@ -44,6 +44,7 @@ enum node_field {
         NODE_FENCED,         /* fenced u64 */
         NODE_NAME,           /* name u32 */
         NODE_MAINTENANCE,    /* left; from level 4 on */
+        NODE_DETACHED,       /* nothing; from level 6 on */
         NODE_FIELDS
 };
 
@@ -295,6 +296,8 @@ static void put_node_fields(struct writer *w, const struct member *m)
         }
         if (m->maintenance.on)
                 put_left(w, NODE_MAINTENANCE, m->maintenance.left);
+        if (m->detached)
+                part_end(w, field_begin(w, NODE_DETACHED));
 }
 
 static void put_nodes(struct writer *w, const struct document *d)
@@ -575,6 +578,7 @@ static void get_node_field(enum node_field tag, struct reader *r, struct member 
                 refuse_unless(r, m->name != 0);
                 break;
         case NODE_MAINTENANCE: m->maintenance = (struct maintenance){.on = true, .left = get_left(r)}; break;
+        case NODE_DETACHED: m->detached = true; break;
         case NODE_FIELDS: break;
         }
 }

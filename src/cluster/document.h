@@ -98,6 +98,7 @@ struct member {
         struct maintenance maintenance;
         uint32_t name; /* text_id; 0: no leader has written it yet */
         uint64_t boot; /* highest boot of its supervisor known */
+        bool detached; /* its groups may run without a lease (rule 39); from FEATURE_DETACH on */
         bool standby;
         span standby_left; /* 0: until revoked */
         span watchdog;     /* of `boot`: armed, as in struct message; 0: not */
@@ -105,6 +106,12 @@ struct member {
         uint64_t fenced; /* this boot of its supervisor, and all before, were powered off for certain; 0: none
                           */
 };
+
+/* Whether the cluster leaves the node and its groups alone. */
+static inline bool member_is_unmanaged(const struct member *m)
+{
+        return m->maintenance.on || m->detached;
+}
 
 /* What is in force, whatever the files say (rule 26). While `dead` changes, leases are for a time those of a
  * shorter one: they never outlast what any node takes for dead. */
@@ -166,7 +173,8 @@ uint8_t release_feature_level(void);
 #define FEATURE_LOCKS       3 /* locks; raised only where a program asks for one */
 #define FEATURE_MAINTENANCE 4 /* maintenance of one group, resource or node; raised at its first use */
 #define FEATURE_MIGRATION   5 /* live migration; raised only where a group uses it */
-#define FEATURE_NEWEST      FEATURE_MIGRATION
+#define FEATURE_DETACH      6 /* detached nodes; raised at the first use */
+#define FEATURE_NEWEST      FEATURE_DETACH
 
 #define LOCK_MARK '@' /* the names of locks begin with it, and no group's does */
 

@@ -113,7 +113,7 @@ static bool wanted_here(const struct cluster *c, uint8_t g, const struct assignm
 
         if (a->spread != GROUP_EVERYWHERE || !lists(group, self) || c->leaving)
                 return false;
-        if (c->state.document.member[self].maintenance.on || is_suspended(c, g))
+        if (member_is_unmanaged(&c->state.document.member[self]) || is_suspended(c, g))
                 return c->tenure[g].hold != HOLD_NONE;
         return !c->state.document.member[self].standby && !(a->failed & 1ULL << self) &&
                !(placement_stopped(c->settings, &c->state.document) & 1ULL << g) &&

@@ -271,7 +271,7 @@ static bool maintenance_forbids(const struct cluster *c, uint8_t node)
 {
         const struct document *d = &c->state.document;
 
-        return d->maintenance || d->member[node].maintenance.on ||
+        return d->maintenance || member_is_unmanaged(&d->member[node]) ||
                (d->member[c->settings->self].maintenance.on && arbiter_kind(c) == CLUSTER_ARBITER_WEAK);
 }
 

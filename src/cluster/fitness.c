@@ -21,7 +21,7 @@ static enum place place_of_node(const struct cluster *c, uint8_t node)
                 return PLACE_STANDBY;
         if (!self && !peer_counts(c, node))
                 return PLACE_NO_VOTE;
-        return c->state.document.member[node].maintenance.on ? PLACE_MAINTENANCE : PLACE_FIT;
+        return member_is_unmanaged(&c->state.document.member[node]) ? PLACE_MAINTENANCE : PLACE_FIT;
 }
 
 /* A node in standby runs no groups; programs that somebody else runs there go on. */

@@ -638,6 +638,7 @@ void govern(struct cluster *c)
                 return;
         }
         govern_members(c);
+        detach_govern(c);
         fencing_doubt(c);
         fencing_settle(c);
         copies_govern(c);

@@ -78,6 +78,7 @@ static void read_facts(struct cluster *c, struct peer *p, const struct message *
         is->resigned = m->resigned;
         is->leads = m->leads;
         is->left = m->left;
+        is->detached = m->detached;
         is->term = m->term;
         is->newest = m->newest;
         is->committed = m->committed;
@@ -219,7 +220,10 @@ static void notice_down(struct cluster *c, uint8_t node)
         p->flapped = c->now;
         if (!p->is.left && p->flaps < FLAPS_MAX)
                 p->flaps++;
-        if (p->is.left)
+        if (p->is.left && p->is.detached)
+                note(c, NOTE_NODE_DOWN, CODE_NODE_DETACHED, node_name(c, node),
+                     "detached: havend was stopped on that node, and its groups were left running without monitoring");
+        else if (p->is.left)
                 note(c, NOTE_NODE_DOWN, CODE_NODE_LEFT, node_name(c, node),
                      "offline: havend was stopped on that node");
         else if (instant_before(p->heard, p->met) && span_between(p->met, c->now).us < c->timing.dead.us)

@@ -11,6 +11,8 @@ static bool holds_nothing(const struct cluster *c)
 
 static bool owns_nothing(const struct cluster *c)
 {
+        if (c->state.document.member[c->settings->self].detached)
+                return c->promise.detached; /* a mark that is left behind would prevent the failover */
         if (c->state.document.maintenance)
                 return true; /* what is ours on paper stays so: nobody takes it now */
         for (uint8_t g = 0; g < c->state.document.group_count; g++) {
@@ -34,8 +36,9 @@ static bool somebody_stays(const struct cluster *c)
 void leave_settle(struct cluster *c)
 {
         bool led_by_other = c->leader != NODE_NONE && !is_self(c, c->leader);
+        bool detaches = c->detach.state == DETACH_EXITING;
 
-        if (!c->leaving || c->left || !holds_nothing(c))
+        if (!c->leaving || c->left || (!detaches && !holds_nothing(c)))
                 return;
         if (c->role == ROLE_LEADER && somebody_stays(c)) {
                 if (!owns_nothing(c) && leads_with_lease(c))
@@ -55,6 +58,10 @@ void leave_settle(struct cluster *c)
         }
         c->left = c->changed = true;
         c->todo->exit = true;
-        note(c, NOTE_MEMBER, CODE_SHUTDOWN_COMPLETE, node_name(c, c->settings->self),
-             "stopped all groups and left the cluster");
+        if (detaches)
+                note(c, NOTE_MEMBER, CODE_NODE_DETACHED, node_name(c, c->settings->self),
+                     "detached: havend exits, and the node's groups keep running without monitoring");
+        else
+                note(c, NOTE_MEMBER, CODE_SHUTDOWN_COMPLETE, node_name(c, c->settings->self),
+                     "stopped all groups and left the cluster");
 }

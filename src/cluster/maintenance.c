@@ -18,9 +18,9 @@ static bool is_on_a_node(const struct assignment *a)
 /* The source of a switchover counts until it has stopped the group, because the target may still decline. */
 static uint8_t node_in_maintenance(const struct document *d, const struct assignment *a)
 {
-        if (a->owner != NODE_NONE && d->member[a->owner].maintenance.on)
+        if (a->owner != NODE_NONE && member_is_unmanaged(&d->member[a->owner]))
                 return a->owner;
-        return a->from != NODE_NONE && d->member[a->from].maintenance.on ? a->from : NODE_NONE;
+        return a->from != NODE_NONE && member_is_unmanaged(&d->member[a->from]) ? a->from : NODE_NONE;
 }
 
 struct suspension maintenance_suspension(const struct cluster_settings *s, const struct document *d,
@@ -41,8 +41,10 @@ struct suspension maintenance_suspension(const struct cluster_settings *s, const
                         continue;
                 if (is_in_maintenance(&s->group[other], a))
                         return (struct suspension){SUSPENSION_GROUP, other};
-                if (node_in_maintenance(d, a) != NODE_NONE)
-                        found = (struct suspension){SUSPENSION_NODE, node_in_maintenance(d, a)};
+                uint8_t node = node_in_maintenance(d, a);
+                if (node != NODE_NONE)
+                        found = (struct suspension){
+                                d->member[node].maintenance.on ? SUSPENSION_NODE : SUSPENSION_DETACHED, node};
         }
         return found;
 }
@@ -79,7 +81,7 @@ bool maintenance_any(const struct document *d)
         bool any = false;
 
         for (uint8_t i = 0; i < d->member_count; i++)
-                any |= d->member[i].maintenance.on;
+                any |= member_is_unmanaged(&d->member[i]);
         for (uint8_t g = 0; g < d->group_count; g++)
                 any |= d->group[g].maintenance.on;
         return any;
@@ -94,7 +96,7 @@ bool is_suspended(const struct cluster *c, uint8_t g)
 
 bool is_unmanaged_on(const struct cluster *c, uint8_t g, uint8_t node)
 {
-        return c->state.document.maintenance || c->state.document.member[node].maintenance.on ||
+        return c->state.document.maintenance || member_is_unmanaged(&c->state.document.member[node]) ||
                is_suspended(c, g);
 }
 

@@ -1,13 +1,14 @@
 /* maintenance.h - which groups the cluster leaves alone because a group or a node is in maintenance.
  *
  * Such a group is called suspended: the leader does not start, stop or move it, not even when its node fails. It still needs its
- * node's lease, so no safety rule depends on maintenance. Maintenance of the whole cluster (document.maintenance) is separate. */
+ * node's lease, so no safety rule depends on maintenance. Maintenance of the whole cluster (document.maintenance) is separate.
+ * The groups of a detached node are suspended too, and rule 39 does depend on that (detach.h). */
 #pragma once
 
 #include "cluster/cluster.h"
 
 struct suspension {
-        enum { SUSPENSION_NONE, SUSPENSION_GROUP, SUSPENSION_NODE } cause;
+        enum { SUSPENSION_NONE, SUSPENSION_GROUP, SUSPENSION_NODE, SUSPENSION_DETACHED } cause;
         uint8_t index; /* of the group or node that is in maintenance */
 };
 
@@ -21,5 +22,5 @@ uint64_t maintenance_suspended(const struct cluster_settings *s, const struct do
 bool maintenance_never_managed(const struct cluster_group *group, const struct document *d);
 /* As document_add_group(), but a new entry gets the state that the setting `initial-state` names. */
 struct assignment *maintenance_add_group(struct document *d, const struct cluster_group *group);
-/* Whether any group, resource or node is in maintenance. */
+/* Whether any group, resource or node is in maintenance, or a node is detached. */
 bool maintenance_any(const struct document *d);

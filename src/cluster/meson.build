@@ -6,6 +6,7 @@ cluster_sources = files(
   'cluster.c',
   'code.c',
   'copies.c', 'copies_govern.c', 'copies_tell.c',
+  'detach.c',
   'document.c',
   'election.c',
   'everywhere.c',

@@ -191,6 +191,7 @@ struct message {
         bool resigned;         /* led, and gave up leading: elect another at once */
         bool leads;            /* leader of `term` */
         bool left;             /* last words: holds nothing, exits now */
+        bool detached;         /* asks to be marked as detached, or to stay so (rule 39) */
         span watchdog; /* the sender's is armed: so long after the end of its last lease its machine has
                           been reset if it still held anything; 0: not armed (rule 15) */
         uint32_t term;

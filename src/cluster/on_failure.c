@@ -35,7 +35,7 @@ static bool has_other_node(const struct cluster *c, uint8_t node)
 {
         for (uint64_t left = remaining(c, node); left; left &= left - 1) {
                 const struct member *m = &c->state.document.member[__builtin_ctzll(left)];
-                if (!m->standby && !m->maintenance.on)
+                if (!m->standby && !member_is_unmanaged(m))
                         return true;
         }
         return false;

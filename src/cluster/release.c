@@ -2,7 +2,7 @@
 
 /* 1: the first release. 2 (FEATURE_COPIES): groups whose nodes each have a copy of their data. 3
  * (FEATURE_LOCKS): locks. 4 (FEATURE_MAINTENANCE): maintenance of one group, resource or node. 5 (FEATURE_MIGRATION): live
- * migration. */
+ * migration. 6 (FEATURE_DETACH): detached nodes. */
 uint8_t release_feature_level(void)
 {
         return FEATURE_NEWEST;

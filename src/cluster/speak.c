@@ -209,6 +209,7 @@ static void say_self(const struct cluster *c, instant now, uint8_t to, struct me
         m->leaving = c->leaving;
         m->resigned = c->resigned;
         m->left = c->left;
+        m->detached = c->detach.state != DETACH_NONE;
         m->leads = c->role == ROLE_LEADER;
         m->watchdog = c->watchdog;
         m->disk_error = c->memory.error;

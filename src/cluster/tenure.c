@@ -125,7 +125,7 @@ void lease_expire(struct cluster *c)
 {
         bool told = false;
 
-        if (have_lease(c))
+        if (have_lease(c) || c->promise.detached)
                 return;
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
                 enum hold_state hold = c->tenure[g].hold;
@@ -481,6 +481,8 @@ static void ask_for_stops(struct cluster *c)
 
 void tenure_settle(struct cluster *c)
 {
+        if (c->detach.state == DETACH_EXITING)
+                return;
         for (uint8_t g = 0; g < c->settings->group_count && self_arranged(c, &c->state.document); g++)
                 migration_settle(c, g);
         ask_for_stops(c);

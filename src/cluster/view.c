@@ -13,7 +13,8 @@
 
 static const char *const node_states[] = {"online", "standby", "offline", "leaving"};
 static const char *const link_states[] = {"up", "late", "one-way-in", "one-way-out", "down"};
-static const char *const group_states[] = {"started", "starting", "stopping", "stopped", "failed", "blocked"};
+static const char *const group_states[] = {"started", "starting", "stopping", "stopped",
+                                           "failed",  "blocked",  "unknown"};
 static const char *const order_errors[] = {
         [ORDER_DONE] = "done",
         [ORDER_NO_LEADER] = "no leader responded within 5 s; check the quorum with 'haven status', then "
@@ -93,6 +94,10 @@ static void explain_offline(const struct cluster *c, uint8_t node, instant now, 
                 set_reason(r, CODE_FENCE_STARTED, "being fenced");
         else if (fenced(c, node))
                 set_reason(r, CODE_NODE_OFF, "fenced, or confirmed to be off");
+        else if (detach_hides(c, node, now))
+                set_reason(
+                        r, CODE_NODE_DETACHED,
+                        "detached, so its groups are not monitored and do not fail over; start havend there");
         else if (p->is.left)
                 set_reason(r, CODE_NODE_LEFT, "havend was stopped there");
         else if (p->heard_at_all.us && span_between(p->heard_at_all, now).us < c->timing.dead.us)
@@ -343,7 +348,7 @@ enum group_state cluster_group_on(const struct cluster *c, uint8_t group, uint8_
         struct hold h = hold_on(c, node, group);
 
         if (!present(c, node, now))
-                return GROUP_STOPPED;
+                return detach_hides_group(c, group, node, now) ? GROUP_UNKNOWN : GROUP_STOPPED;
         return a && a->failed & 1ULL << node ? GROUP_FAILED : state_of(&h);
 }
 
@@ -523,6 +528,8 @@ enum group_state cluster_group_status(const struct cluster *c, uint8_t group, in
         const struct assignment *a = assigned(c, group);
         enum group_state state =
                 maintenance_status(c, group, group_state(c, group, now, ret_reason), ret_reason);
+
+        state = detach_status(c, group, now, state, ret_reason);
         bool pending = state == GROUP_STARTING || ret_reason->code == CODE_WAITING_FOR_CAPACITY;
 
         if (!pending || c->settings->group[group].everywhere || !lacks_quorum(c, now))

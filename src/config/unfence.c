@@ -173,6 +173,15 @@ bool unfence_leaves_running(const struct config *c, int node)
         return false;
 }
 
+bool fence_only_isolates(const struct config *c, int node)
+{
+        for (const struct config_fence *f = c->fence; f < c->fence + c->fence_count; f++)
+                if (memchr(f->node, node, f->node_count) && (f->unfence || fence_agent_is_fabric(f->agent)) &&
+                    !has_other_device(c, f->level, node))
+                        return true;
+        return false;
+}
+
 /* Each side of a partition has a quorum. The fenced side would keep its groups, or start them once it has been unfenced. */
 static void judge_quorum(struct tree *t, const struct config *c, const struct config_fence *f)
 {

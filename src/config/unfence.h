@@ -17,6 +17,8 @@ const char *unfence_key(const struct config *c, const struct config_fence *f, in
 bool unfence_applies(const struct config_fence *f, int node);
 /* Whether the node can count as fenced although it has only lost its access to the storage. */
 bool unfence_leaves_running(const struct config *c, int node);
+/* As unfence_leaves_running(), but also for a device that disables a switch port and has no unfencing. */
+bool fence_only_isolates(const struct config *c, int node);
 /* Changes when the node has to repeat the unfencing. */
 uint32_t unfence_digest(const struct config *c, const struct config_fence *f, int node);
 

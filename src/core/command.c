@@ -6,6 +6,7 @@
 #include "config/words.h"
 #include "core/admin.h"
 #include "core/database.h"
+#include "core/detach.h"
 #include "core/maintenance.h"
 #include "core/order_effect.h"
 #include "core/problems.h"
@@ -208,6 +209,7 @@ void core_command(void *user, const struct request *c, struct api_reply *reply)
                 else
                         core_restart(core, reply);
                 break;
+        case REQUEST_DETACH: core_detach(core, reply); break;
         case REQUEST_CONFIRM:
                 error = core_confirm(core);
                 api_reply_send(

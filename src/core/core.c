@@ -386,7 +386,7 @@ static void close_rooms(struct core *core, int status)
         bool nothing_held =
                 (core->exiting && !core->succeeded) || (status && core->inherited.ledger->core == 1);
 
-        if (core->takeover && nothing_held)
+        if (core->takeover && nothing_held && !ledger_is_detached(core->inherited.ledger))
                 takeover_gate_close(core->takeover, core_gate_instance(core));
         core_page_close(core, nothing_held);
         core_runs_close(core);

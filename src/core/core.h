@@ -158,6 +158,7 @@ struct core {
         struct runs *runs;
         struct held *held; /* held.c; NULL: it could not be had */
         struct locks *locks;
+        struct api_reply *detach_reply; /* to a `haven detach` that is in progress, or NULL */
         bool exiting;
         bool ends;         /* core_again() */
         bool file_refused; /* before.c: to be told */
@@ -515,6 +516,7 @@ bool core_started_listens_later(const struct core *core, int group, int check);
 
 /* runs.c */
 int core_runs_open(struct core *core);
+bool core_runs_any(const struct core *core, int group);
 void core_runs_close(struct core *core);
 /* As core_page_look(). */
 void core_runs_look(struct core *core);

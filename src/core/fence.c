@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "base/text.h"
+#include "core/detach.h"
 #include "core/unfence.h"
 #include "main/watchdog.h"
 
@@ -46,6 +47,8 @@ void core_fence(struct core *core, int node)
 {
         const char *refusal = core_unfence_forbids_fencing(core, node);
 
+        if (!refusal)
+                refusal = core_detach_forbids_fencing(core, node);
         if (refusal) {
                 on_fenced(core, node, false, instant_now(), refusal);
                 return;

@@ -30,7 +30,7 @@ void core_maintenance_turn(struct core *core)
 
         for (int g = 0; g < (int)core->config->group_count; g++) {
                 struct engine_maintenance wanted = {.group = suspension_of(core, g).cause == SUSPENSION_GROUP,
-                                                    .node = d->member[core->self].maintenance.on,
+                                                    .node = member_is_unmanaged(&d->member[core->self]),
                                                     .resource = recorded(core, g).resource};
                 before |= (uint64_t)engine_in_maintenance(core->engine, g) << g;
                 engine_group_maintenance(core->engine, g, wanted);
@@ -79,6 +79,11 @@ bool core_maintenance_explain(const struct core *core, int group, char *text, si
 
         if (s.cause == SUSPENSION_NONE)
                 return false;
+        if (s.cause == SUSPENSION_DETACHED) {
+                text_format(text, size, "%s is not managed while %s is detached; start havend on that node",
+                            core->config->group[group].name, core->config->node[s.index].name);
+                return true;
+        }
         text_format(text, size, "%s is ", core->config->group[group].name);
         append_cause(core, group, s, text, size);
         append_remedy(type_of(s), name_of(core, s), text, size);
@@ -90,6 +95,8 @@ void core_maintenance_view_group(const struct core *core, int group, struct view
         struct suspension s = suspension_of(core, group);
         struct maintenance own = recorded(core, group);
 
+        if (s.cause == SUSPENSION_DETACHED) /* the state of the group or node says so */
+                s.cause = SUSPENSION_NONE;
         if (s.cause == SUSPENSION_NONE && !own.on)
                 return;
         text_copy(v->maintenance, sizeof(v->maintenance),

@@ -214,7 +214,7 @@ void core_page_write(struct core *core)
         /* after the groups: a new lease never covers what the last one has lost */
         struct timing t = cluster_timing(core->brain);
         span margin = span_min(LEASE_MARGIN, span_min(t.again, span_us(t.heartbeat.us / 4)));
-        atomic_store(&w->page->until_us, instant_sub(ledger_lease_end(core->inherited.ledger), margin).us);
+        atomic_store(&w->page->until_us, instant_sub(cluster_promise(core->brain)->lease_end, margin).us);
         if (differs)
                 futimens(w->fd, NULL); /* wakes who waits for it (inotify) */
 }

@@ -273,6 +273,8 @@ static void examine_state(const struct core *core, int group, const struct probl
                 examine_failure_records(core, group, a->failed, to);
         if (reason.code == CODE_IN_MAINTENANCE)
                 return; /* it is not expected to run, and its maintenance is listed */
+        if (state == GROUP_UNKNOWN)
+                return; /* node-detached covers the group */
         if (g->everywhere)
                 examine_everywhere(core, group, &reason, to);
         else if (!cluster_has_lease(core->brain, to->now))

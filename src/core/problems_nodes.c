@@ -13,6 +13,14 @@ static const struct problem_type node_offline = {
         .remedy = "check the node's power and network, and start havend there",
 };
 
+static const struct problem_type node_detached = {
+        .code = "node-detached",
+        .severity = SEVERITY_REDUNDANCY_LOST,
+        .delay_s = 5,
+        .remedy =
+                "start havend on that node; if the node has failed, power it off and run 'haven confirm-off NODE'",
+};
+
 static const struct problem_type node_cannot_vote = {
         .code = "node-cannot-vote",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -97,6 +105,25 @@ static void raise_offline(const struct core *core, int node, struct state_reason
                         to->node, to->node);
 }
 
+static void raise_detached(bool online, const struct problem_sink *to)
+{
+        struct problem *p = problem_raise(
+                to, &node_detached,
+                online ? "%s is still detached although havend is running there: its groups are not recovered and do not fail over"
+                       : "%s is detached: the state of its groups is unknown, and they are not monitored and do not fail over",
+                to->node);
+
+        if (online)
+                problem_set_remedy(p,
+                                   "restore the quorum, and the connection between %s and the cluster leader",
+                                   to->node);
+        else
+                problem_set_remedy(
+                        p,
+                        "start havend on %s; if that node has failed, run 'haven fence %s', or power it off and run 'haven confirm-off %s'",
+                        to->node, to->node, to->node);
+}
+
 /* The advice at the end of the reason's text is left out, because the remedy replaces it. */
 static void raise_cannot_vote(const struct state_reason *reason, const struct problem_sink *to)
 {
@@ -139,8 +166,12 @@ static bool examine_node(const struct core *core, int node, const struct problem
         about.node = core->config->node[node].name;
         about.object = object;
         text_format(object, sizeof(object), "node %s", about.node);
-        if (cluster_node_status(core->brain, (uint8_t)node, to->now, &reason) == NODE_OFFLINE) {
-                raise_offline(core, node, &reason, &about);
+        bool online = cluster_node_status(core->brain, (uint8_t)node, to->now, &reason) != NODE_OFFLINE;
+        if (cluster_document(core->brain)->member[node].detached)
+                raise_detached(online, &about);
+        if (!online) {
+                if (reason.code != CODE_NODE_DETACHED)
+                        raise_offline(core, node, &reason, &about);
                 return false;
         }
         if (reason.code == CODE_STATE_UNWRITABLE)

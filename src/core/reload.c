@@ -1,6 +1,7 @@
 /* A new generation of the configuration: read beside the loop (fresh.h), compared, and only then put in place
  * of the old one. */
 #include "core/core.h"
+#include "core/detach.h"
 
 #include "base/log.h"
 #include "config/difference.h"
@@ -108,7 +109,7 @@ static bool resources_may_change(const struct core *core, const struct config *f
         char why[512];
 
         if (!engine_refuses_reload(core->engine, fresh, why, sizeof(why)))
-                return core_unfence_may_change(core, fresh, to);
+                return core_unfence_may_change(core, fresh, to) && core_detach_allows_reload(core, fresh, to);
         fprintf(to, "%s\n", why);
         return false;
 }

@@ -95,6 +95,11 @@ static bool any_runs(const struct runs *r, uint32_t group)
         return is_locked(r->fd, group) || is_locked(r->before, group);
 }
 
+bool core_runs_any(const struct core *core, int group)
+{
+        return any_runs(core->runs, core->config->group[group].id);
+}
+
 /* Also what a `haven run` that was killed has left. */
 static void stop_now(struct core *core, int group)
 {

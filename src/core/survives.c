@@ -169,7 +169,9 @@ static void forecast_group(const struct core *core, int group, const struct plac
         } else if (cluster_document(core->brain)->maintenance) {
                 conclude(f, SURVIVES_NO, true, "maintenance mode is on");
         } else if (to->why == PLACEMENT_SUSPENDED) {
-                conclude(f, SURVIVES_NO, true, "it is in maintenance");
+                conclude(f, SURVIVES_NO, true,
+                         cluster_document(core->brain)->member[f->active].detached ? "its node is detached"
+                                                                                   : "it is in maintenance");
         } else if (!core_has_quorum_without(core, f->active, now)) {
                 conclude(f, SURVIVES_NO, true, "the quorum would be lost");
         } else if (to->to == NODE_NONE) {

@@ -4,7 +4,9 @@
 
 #include "base/log.h"
 #include "base/text.h"
+#include "cluster/detach.h"
 #include "cluster/maintenance.h"
+#include "core/detach.h"
 #include "core/maintenance.h"
 #include "core/problems.h"
 #include "core/unfence.h"
@@ -39,7 +41,7 @@ static void ledger_write(struct core *core)
 static void lease_pass_on(struct core *core)
 {
         struct ledger *l = core->inherited.ledger;
-        instant before = ledger_lease_end(l), end = cluster_promise(core->brain)->lease_end;
+        instant before = ledger_lease_end(l), end = cluster_promise_deadline(cluster_promise(core->brain));
 
         if (end.us == before.us)
                 return;
@@ -87,6 +89,7 @@ static void ledger_read(struct core *core, struct cluster_promise *ret_promise)
         p->heard = l->heard;
         p->abreast = l->abreast;
         p->lease_end = ledger_lease_end(l);
+        p->detached = ledger_is_detached(l);
         for (size_t i = 0; i < GROUPS_MAX; i++) {
                 struct ledger_group *g = &l->group[i];
                 if (g->group == 0)
@@ -182,7 +185,9 @@ static void do_todo(struct core *core)
                 core_ask_arbiter(core);
         if (todo->rearrange)
                 core_again(core, "the cluster membership has changed");
-        if (todo->exit)
+        if (todo->exit && cluster_detach(core->brain)->state == DETACH_EXITING)
+                core_detach_exit(core);
+        else if (todo->exit)
                 leave(core);
 }
 
@@ -252,6 +257,7 @@ void core_event(struct core *core, const struct cluster_event *event)
         if (!core->exiting)
                 core_watchdog(core);
         core_restarts_turn(core);
+        core_detach_turn(core);
         core_pill_turn(core);
         core_web_turn(core);
         if (!core->exiting) {

@@ -233,7 +233,8 @@ static void view_group(struct core *core, int group, instant now, struct view_gr
         core_maintenance_view_group(core, group, v);
         v->age_us = -1;
         if (a && a->owner != NODE_NONE) {
-                if (reason.code != CODE_NO_QUORUM && reason.code != CODE_RECOVERY_SUSPENDED)
+                if (reason.code != CODE_NO_QUORUM && reason.code != CODE_RECOVERY_SUSPENDED &&
+                    state != GROUP_UNKNOWN)
                         view_since(core, group, a->owner, a->epoch, &v->since_us, &v->age_us);
                 text_copy(v->node, sizeof(v->node), core->config->node[a->owner].name);
                 snprintf(v->epoch, sizeof(v->epoch), "%u.%u", a->epoch.term, a->epoch.n);
@@ -456,7 +457,7 @@ void core_view_turn(struct core *core)
         digest(&hash, d->maintenance);
         for (size_t i = 0; i < core->config->node_count; i++) {
                 digest(&hash, cluster_node(core->brain, (uint8_t)i, now, text, sizeof(text)));
-                digest(&hash, d->member[i].maintenance.on);
+                digest(&hash, d->member[i].maintenance.on + 2U * d->member[i].detached);
         }
         for (size_t i = 0; i < core->config->group_count; i++) {
                 const struct assignment *a = document_group_const(d, core->config->group[i].id);

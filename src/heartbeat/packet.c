@@ -18,6 +18,7 @@ enum {
         FLAG_RESIGNED = 1U << 5,
         FLAG_LEADS = 1U << 6,
         FLAG_LEFT = 1U << 7,
+        FLAG_DETACHED = 1U << 8,
 };
 
 enum { BALLOT_FLAG_REPLY = 1U << 0, BALLOT_FLAG_GRANTED = 1U << 1, BALLOT_FLAGS = 3 };
@@ -92,6 +93,7 @@ static void put_fixed(struct writer *w, const struct message *m)
         flags |= m->resigned ? FLAG_RESIGNED : 0U;
         flags |= m->leads ? FLAG_LEADS : 0U;
         flags |= m->left ? FLAG_LEFT : 0U;
+        flags |= m->detached ? FLAG_DETACHED : 0U;
 
         put_u8(w, m->from);
         put_u8(w, m->to);
@@ -421,6 +423,7 @@ static void get_fixed(struct reader *r, struct message *m, bool *good)
         m->resigned = (flags & FLAG_RESIGNED) != 0;
         m->leads = (flags & FLAG_LEADS) != 0;
         m->left = (flags & FLAG_LEFT) != 0;
+        m->detached = (flags & FLAG_DETACHED) != 0;
         m->term = get_u32(r);
         m->leader = get_node_or_none(r, good);
         m->newest = get_version(r, good);

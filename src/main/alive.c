@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
@@ -51,4 +52,14 @@ int havend_connect(int fd, const char *socket_path, span patience)
                 usleep(TRY_EACH_US);
         }
         return 0;
+}
+
+bool havend_is_detached(const char *socket_path)
+{
+        char path[PATH_SIZE], directory[PATH_SIZE];
+        struct stat st;
+
+        return text_copy(directory, sizeof(directory), socket_path) &&
+               path_join(dirname(directory), PATH_DETACHED, path) == 0 && lstat(path, &st) == 0 &&
+               !havend_lives(socket_path);
 }

@@ -11,3 +11,6 @@ bool havend_lives(const char *socket_path);
 /* connect(2) to `socket_path`. Waits up to `patience` where a havend lives and does not listen yet: it starts, or one core
  * follows another. 0, or an errno. */
 int havend_connect(int fd, const char *socket_path, span patience);
+
+/* Whether havend has exited there and left the groups running. */
+bool havend_is_detached(const char *socket_path);

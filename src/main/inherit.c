@@ -7,6 +7,7 @@
 #include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/eventfd.h>
 #include <sys/socket.h>
 #include <sys/timerfd.h>
 #include <unistd.h>
@@ -52,7 +53,11 @@ int inheritance_take(struct inheritance *ret_inheritance)
 
 void inheritance_renew(const struct inheritance *in, instant lease_end)
 {
+        bool was_detached = ledger_is_detached(in->ledger);
+
         ledger_lease_set(in->ledger, lease_end); /* first: who wakes reads it */
+        if (was_detached)                        /* the supervisor may be about to disarm the timer */
+                eventfd_write(in->ledger->watch_fd, 1);
         if (in->lease_fd != -1)
                 timer_set(in->lease_fd, instant_add(lease_end, LEASE_OVERDUE));
 }

@@ -34,6 +34,8 @@
 #define SAY_READY "READY"
 /* The core holds nothing and now exits with 0: so shall havend. */
 #define SAY_STOPPED "STOPPED"
+/* The core now exits with 0 and leaves the groups running (rule 39): so shall havend. */
+#define SAY_DETACHED "DETACHED"
 /* During a shutdown: a resource is still stopping within its own timeout, so the supervisor keeps waiting. Repeated. */
 #define SAY_STOPPING "STOPPING"
 /* Somebody asked for a restart, and the program in havend's place has been found able to go on from here. */
@@ -48,6 +50,7 @@ enum havend_exit {
         HAVEND_EXIT_OK = 0,
         HAVEND_EXIT_FAILURE = 1,
         HAVEND_EXIT_CONFIG = 2, /* configuration or command line: no restart helps until a person mends it */
+        HAVEND_EXIT_DETACHED = 3,  /* after `haven detach`: no restart is wanted */
         HAVEND_EXIT_NO_CORE = 127, /* the core's program could not be run */
 };
 

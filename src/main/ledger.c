@@ -48,6 +48,7 @@ int ledger_create(uint64_t boot, struct ledger **ret_ledger, int *ret_fd)
         l->last_answer_us = instant_now().us;
         l->watch_fd = -1;
         l->looks_at_more = 1;
+        l->can_detach = true;
         *ret_ledger = l;
         *ret_fd = fd;
         return 0;

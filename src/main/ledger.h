@@ -20,7 +20,7 @@
 #include <stdint.h>
 
 #define LEDGER_MAGIC          0x4841564eu
-#define LEDGER_VERSION        7
+#define LEDGER_VERSION        8
 #define LEDGER_BYTES          65536 /* of the memory, whatever the version; untouched pages cost nothing */
 #define LEDGER_ADDRESSES_MAX  256   /* where earlier releases look for them, */
 #define LEDGER_MORE           768   /* and those that came later; see ledger_addresses() */
@@ -95,6 +95,9 @@ struct ledger {
         /* version 7 */
         uint32_t looks_at_more; /* the supervisor releases `more`, too; an earlier one does not know of it */
         struct ledger_address more[LEDGER_MORE];
+        /* version 8; from here on, a lease_end_us of INSTANT_NEVER means that the node is detached (rule 39) */
+        bool can_detach;       /* the supervisor understands SAY_DETACHED */
+        bool watchdog_disarms; /* the armed watchdog can be switched off */
 };
 
 /* The supervisor's side. Makes it in a sealed memfd (close-on-exec: the child that becomes the core clears
@@ -114,6 +117,11 @@ static inline void ledger_lease_set(struct ledger *l, instant end)
 static inline instant ledger_lease_end(struct ledger *l)
 {
         return (instant){atomic_load_explicit(&l->lease_end_us, memory_order_acquire)};
+}
+
+static inline bool ledger_is_detached(struct ledger *l)
+{
+        return ledger_lease_end(l).us == INSTANT_NEVER.us;
 }
 
 static inline void ledger_turn_set(struct ledger *l, instant due)

@@ -10,7 +10,7 @@ main_dep = declare_dependency(link_with: main_lib, include_directories: inc,
 cgroup_lib = static_library('supervisor_cgroup', '../supervisor/cgroup.c', include_directories: inc,
                             dependencies: base)
 
-havend = executable('havend', '../supervisor/core.c', '../supervisor/daemon.c', '../supervisor/handover.c',
+havend = executable('havend', '../supervisor/core.c', '../supervisor/daemon.c', '../supervisor/detach.c', '../supervisor/handover.c',
                     '../supervisor/lock.c', '../supervisor/release.c', '../supervisor/setup.c',
                     '../supervisor/supervisor.c', '../supervisor/watchdog.c',
                     c_args: main_args, include_directories: inc, link_with: [main_lib, cgroup_lib],
@@ -33,6 +33,10 @@ haven_alert = executable('haven-alert', '../alert/alert_main.c', '../alert/mail_
                          dependencies: [base, curl, jansson], link_with: sandbox_lib, link_whole: helper_lib, install: true, install_dir: libexecdir)
 
 haven_guard = executable('haven-guard', '../resource/guard_main.c', link_whole: helper_lib, install: true, install_dir: libexecdir)
+
+# Keeps havend's shared memory while the node is detached.
+haven_detached = executable('haven-detached', '../supervisor/holder_main.c', include_directories: inc, link_whole: helper_lib,
+                            install: true, install_dir: libexecdir)
 
 # The only process that touches the arbiter's disk while havend runs.
 haven_disk = executable('haven-disk', '../disk/disk_main.c', include_directories: inc,
@@ -104,7 +108,7 @@ endforeach
 
 haven_core = executable('haven-core', revision_h, '../core/access.c', '../core/admin.c', '../core/arbiter.c', '../core/arbiter_disk.c', '../core/arbiter_etcd.c',
                         '../core/arbiter_fence.c', '../core/arbiter_ping.c', '../core/arbiter_witness.c', '../core/before.c',
-                        '../core/command.c', '../core/copies.c', '../core/core.c', '../core/database.c', '../core/door.c', '../core/fence.c',
+                        '../core/command.c', '../core/copies.c', '../core/core.c', '../core/database.c', '../core/detach.c', '../core/door.c', '../core/fence.c',
                         '../core/foresee.c', '../core/order_effect.c', '../core/files_difference.c', '../core/fresh.c', '../core/gate.c', '../core/gather.c',
                         '../core/group.c', '../core/health.c', '../core/history.c', '../core/keeper.c', '../core/locks.c', '../core/locks_room.c', '../core/lvs.c', '../core/mirror.c', '../core/mismatch.c', '../core/notify.c',
                         '../core/held.c', '../core/page.c', '../core/pill.c', '../core/pressure.c',

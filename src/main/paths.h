@@ -31,6 +31,8 @@
 /* the directory of configuration versions in the state directory, and the current one in it */
 #define PATH_VERSIONS        "config"
 #define PATH_VERSION_CURRENT "current.json"
+/* in both: the record of a detached node, and a symbolic link to it */
+#define PATH_DETACHED "detached"
 /* in the directory of a database's copy, see path_data() */
 #define PATH_MEMORY "memory"
 

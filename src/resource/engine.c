@@ -323,7 +323,7 @@ int engine_reload(struct engine *e, const struct config *config)
         return result;
 }
 
-static bool is_changed(const struct config_group *old, const struct config *config)
+bool engine_group_is_changed(const struct config_group *old, const struct config *config)
 {
         int i = config_find_group(config, old->name);
 
@@ -335,7 +335,7 @@ const struct config_group *engine_changed_group(const struct config *old, int no
 {
         for (size_t i = 0; i < old->group_count; i++)
                 if (memchr(old->group[i].node, node, old->group[i].node_count) &&
-                    is_changed(&old->group[i], config))
+                    engine_group_is_changed(&old->group[i], config))
                         return &old->group[i];
         return NULL;
 }
@@ -354,7 +354,7 @@ bool engine_refuses_reload(const struct engine *e, const struct config *config, 
         }
         for (size_t i = 0; i < e->group_count; i++) {
                 const struct config_group *g = &old->group[i];
-                if (!is_changed(g, config))
+                if (!engine_group_is_changed(g, config))
                         continue;
                 if (memchr(g->node, e->world.setup.self, g->node_count) &&
                     group_run_maintenance_forbids_change(e->group[i])) {

@@ -191,6 +191,8 @@ int engine_reload(struct engine *e, const struct config *config);
 /* Whether `config` must not be passed to engine_reload() now: it changes the resources of a group during maintenance, or
  * while they could not be started again. Writes the reason to `text`. */
 bool engine_refuses_reload(const struct engine *e, const struct config *config, char *text, size_t size);
+/* Whether `config` has a group of the same name with other resources. */
+bool engine_group_is_changed(const struct config_group *old, const struct config *config);
 /* The first group of `old` that lists the node (an index of `old`) and has other resources in `config`, or NULL. */
 const struct config_group *engine_changed_group(const struct config *old, int node,
                                                 const struct config *config);

@@ -7,6 +7,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <fts.h>
+#include <limits.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -121,10 +122,14 @@ static char *read_text(const char *path, size_t max)
         return text;
 }
 
-static int own_path(char *path, size_t size)
+static int own_path(pid_t pid, char *path, size_t size)
 {
+        char proc[64] = "/proc/self/cgroup";
+
+        if (pid)
+                snprintf(proc, sizeof(proc), "/proc/%d/cgroup", (int)pid);
         char *mountinfo = read_text("/proc/self/mountinfo", MOUNTINFO_BYTES_MAX);
-        char *cgroup = mountinfo ? read_text("/proc/self/cgroup", CGROUP_BYTES_MAX) : NULL;
+        char *cgroup = mountinfo ? read_text(proc, CGROUP_BYTES_MAX) : NULL;
         int error = cgroup ? cgroup_path_find(mountinfo, cgroup, path, size) : -errno;
 
         free(cgroup);
@@ -231,15 +236,84 @@ int cgroup_clear(const char *path)
         return each_directory(path, visit_remove);
 }
 
-int cgroup_claim(const char *run_dir, char *path, size_t size, bool *ret_leftovers)
+/* A process may fork or exit meanwhile, so this repeats until the directory is empty. */
+static int move_processes(const char *from, const char *to)
+{
+        const struct timespec pause = {.tv_nsec = EMPTY_PAUSE_NS};
+        char path[PATH_MAX], line[32];
+
+        if ((size_t)snprintf(path, sizeof(path), "%s/cgroup.procs", from) >= sizeof(path))
+                return -ENAMETOOLONG;
+        for (int i = 0; i < EMPTY_TRIES; i++) {
+                FILE *procs = fopen(path, "re");
+                bool empty = true;
+                int error = 0;
+                if (!procs)
+                        return errno == ENOENT ? 0 : -errno;
+                while ((!error || error == -ESRCH) && fgets(line, sizeof(line), procs)) {
+                        empty = false;
+                        /* 0 is a process in another PID namespace; written back, it would mean this process */
+                        error = atoi(line) > 0 ? write_file(to, "cgroup.procs", line) : -EPERM;
+                }
+                fclose(procs);
+                if (empty || (error && error != -ESRCH))
+                        return error;
+                if (i > 0)
+                        nanosleep(&pause, NULL);
+        }
+        return -EBUSY;
+}
+
+static int move_tree(const char *from, const char *to)
+{
+        char *roots[] = {(char *)from, NULL}, target[PATH_SIZE];
+        FTS *tree = fts_open(roots, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
+        FTSENT *entry;
+        int error = 0;
+
+        if (!tree)
+                return -errno;
+        while (!error && (entry = fts_read(tree))) {
+                if (entry->fts_info != FTS_D)
+                        continue;
+                if ((size_t)snprintf(target, sizeof(target), "%s%s", to, entry->fts_path + strlen(from)) >=
+                    sizeof(target))
+                        error = -ENAMETOOLONG;
+                else if (mkdir(target, 0755) == -1 && errno != EEXIST)
+                        error = -errno;
+                else
+                        error = move_processes(entry->fts_path, target);
+        }
+        fts_close(tree);
+        return error;
+}
+
+int cgroup_move(const char *from, const char *to)
+{
+        if (strcmp(from, to) == 0)
+                return 0;
+        int error = move_tree(from, to);
+        if (error)
+                move_tree(to, from);
+        each_directory(error ? to : from, visit_remove);
+        return error;
+}
+
+int cgroup_path_for(pid_t pid, const char *run_dir, char *path, size_t size)
 {
         char own[PATH_SIZE];
+        int error = own_path(pid, own, sizeof(own));
 
-        *ret_leftovers = false;
-        path[0] = '\0';
-        int error = own_path(own, sizeof(own));
         if (!error && (size_t)snprintf(path, size, "%s/haven.%08x", own, text_id(run_dir)) >= size)
                 error = -ENAMETOOLONG;
+        return error;
+}
+
+int cgroup_claim(const char *run_dir, char *path, size_t size, bool *ret_leftovers)
+{
+        int error = cgroup_path_for(0, run_dir, path, size);
+
+        *ret_leftovers = false;
         if (!error && access(path, F_OK) == 0) {
                 *ret_leftovers = cgroup_populated(path);
                 error = cgroup_clear(path);

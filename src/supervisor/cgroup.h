@@ -24,6 +24,12 @@ int cgroup_path_find(const char *mountinfo, const char *cgroup, char *path, size
  * negative errno; then `path` is "". */
 int cgroup_claim(const char *run_dir, char *path, size_t size, bool *ret_leftovers);
 
+/* The path that cgroup_claim() would choose in the process `pid`; 0: in this process. 0 or a negative errno. */
+int cgroup_path_for(pid_t pid, const char *run_dir, char *path, size_t size);
+/* Moves every process in and below `from` to the same place below `to`, and removes `from`. 0, or a negative errno after
+ * moving the processes back. */
+int cgroup_move(const char *from, const char *to);
+
 /* Whether the process is of those that outlive a release; `path` is ours. */
 bool cgroup_lives_on(const char *path, pid_t pid);
 

@@ -104,7 +104,7 @@ bool core_start(struct supervisor *s, instant now)
         s->control = pair[0];
         s->line_length = 0;
         s->core_ready = false;
-        s->core_said_stopped = false;
+        s->core_said_stopped = s->core_said_detached = false;
         s->core_started = now;
         s->restart_at = INSTANT_NEVER;
         lock_note_core(s);
@@ -132,6 +132,8 @@ static void on_line(struct supervisor *s, const char *line)
                         kill(s->core, SIGTERM);
         } else if (strcmp(line, SAY_STOPPED) == 0) {
                 s->core_said_stopped = true;
+        } else if (strcmp(line, SAY_DETACHED) == 0) {
+                s->core_said_detached = true;
         } else if (strcmp(line, SAY_STOPPING) == 0) {
                 extend_stop(s);
         } else if (strcmp(line, SAY_RESTART) == 0) {
@@ -191,6 +193,16 @@ static void core_left(struct supervisor *s)
                 release_everything(
                         s, "the haven-core process exited without stopping all resources of its groups");
         end(s, HAVEND_EXIT_OK);
+}
+
+/* If havend must stop or cannot detach, another core adopts the groups and rejoins the cluster. */
+static void core_detached(struct supervisor *s, instant now)
+{
+        s->detached = !s->stopping && !atomic_load(&s->ledger->reset_wanted) && detach_leave(s);
+        if (s->detached)
+                end(s, HAVEND_EXIT_DETACHED);
+        else
+                s->restart_at = now;
 }
 
 /* The core of the program before is known to live: while the lease lasts, it can still save what runs. */
@@ -253,7 +265,9 @@ void core_died(struct supervisor *s, int status, instant now)
                 s->restart_at = now;
                 return;
         }
-        if (status == 0 && (s->stopping || s->core_said_stopped)) {
+        if (s->core_said_detached && !s->clearing) {
+                core_detached(s, now);
+        } else if (status == 0 && (s->stopping || s->core_said_stopped)) {
                 log_info("the haven-core process (pid %d) exited normally", (int)pid);
                 core_left(s);
         } else if (s->clearing) {
@@ -268,6 +282,7 @@ void core_died(struct supervisor *s, int status, instant now)
                 log_error(
                         "havend cannot start, because its haven-core process ended during startup (%s); see the preceding messages for the cause",
                         how);
+                s->detached = ledger_is_detached(s->ledger) && detach_leave(s);
                 end(s, WIFEXITED(status) && status != 0 ? WEXITSTATUS(status) : HAVEND_EXIT_FAILURE);
         } else {
                 restart_later(s, how, now);

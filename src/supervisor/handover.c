@@ -181,6 +181,7 @@ static int resume(struct supervisor *s, char *words)
         if (error)
                 return error;
         s->ledger->looks_at_more = 1;
+        s->ledger->can_detach = true;
         inherit(s, false);
         return 0;
 }

@@ -174,7 +174,13 @@ int supervisor_setup(struct supervisor *s)
         error = state_take(s);
         if (!error)
                 error = descriptors(s);
-        if (!error)
+        status = error ? 0 : detach_resume(s);
+        if (status) {
+                lock_drop(s);
+                return status;
+        }
+        bool resumed = s->ledger != NULL;
+        if (!error && !resumed)
                 error = ledger_create(boot_next(s->options.state_dir), &s->ledger, &s->ledger_fd);
         if (error) {
                 log_error("havend cannot start, because its initialization failed: %s", strerror(-error));
@@ -182,7 +188,8 @@ int supervisor_setup(struct supervisor *s)
                 return HAVEND_EXIT_FAILURE;
         }
         s->ledger->watch_fd = s->watch;
-        cgroup_setup(s);
+        if (!resumed)
+                cgroup_setup(s);
         privileges_take(s);
         return 0;
 }

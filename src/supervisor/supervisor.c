@@ -110,6 +110,10 @@ static void finish(struct supervisor *s)
 {
         const char *root = s->ledger->cgroup_root;
 
+        if (s->detached) {
+                lock_drop(s);
+                return;
+        }
         watchdog_end(s);
         if (root[0] != '\0') {
                 int error = cgroup_clear(root);

@@ -42,6 +42,8 @@ struct supervisor {
         bool core_ready;       /* this one; ready_once: any so far */
         bool ready_once;
         bool core_said_stopped;
+        bool core_said_detached;
+        bool detached; /* the groups stay when this process exits */
 
         bool handing_over;      /* this core ends so that one of a later program follows */
         instant handover_until; /* killed then */
@@ -55,9 +57,8 @@ struct supervisor {
         bool clearing; /* after a release: all descendants are being killed, no core until they are gone */
         instant clear_until; /* ...or until then */
 
-        int watchdog;          /* -1: not held */
-        bool watchdog_disarms; /* closing it in good order disarms it */
-        bool watchdog_hungry;  /* not fed, and told so */
+        int watchdog;         /* -1: not held */
+        bool watchdog_hungry; /* not fed, and told so */
         instant watchdog_fed, watchdog_due;
         bool reset_begun;
         instant reset_at; /* NEVER: no reset is wanted */
@@ -89,6 +90,13 @@ int handover_rehearse(struct supervisor *s);
 bool handover_found(void);
 void handover_resume(struct supervisor *s);
 
+/* detach.c */
+/* Prepares an exit that leaves the groups running. No core may run. False: it failed, and the reason is logged. */
+bool detach_leave(struct supervisor *s);
+/* At the start: if the node is detached, takes over its ledger, pipe and cgroup; otherwise leaves s->ledger NULL. 0, or an exit
+ * status, the reason logged. */
+int detach_resume(struct supervisor *s);
+
 /* release.c: the second dead-man's switch */
 /* Looks at lease and ledger, releases if the time has come, and sets lease_due. */
 void release_watch(struct supervisor *s, instant now);
@@ -110,6 +118,8 @@ instant watchdog_due(const struct supervisor *s);
 void watchdog_resume(struct supervisor *s, instant now);
 /* Before a clean end: disarms it, if nothing is held. */
 void watchdog_end(struct supervisor *s);
+/* On a detached node, nobody counts on it: disarms it until the next core wants it again. */
+void watchdog_suspend(struct supervisor *s);
 
 /* daemon.c: what the outside sees of the start */
 /* Goes into the background; returns in the child only. The parent waits for the start and exits with its

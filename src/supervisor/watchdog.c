@@ -169,7 +169,7 @@ static void arm(struct supervisor *s, instant now)
         }
         enum watchdog_closing closing = look_up(s->watchdog, &info);
         text_copy(l->watchdog_identity, sizeof(l->watchdog_identity), (const char *)info.identity);
-        s->watchdog_disarms = closing != WATCHDOG_GOES_ON;
+        s->ledger->watchdog_disarms = closing != WATCHDOG_GOES_ON;
         l->watchdog_armed_s = (uint32_t)timeout;
         s->watchdog_fed = now;
         s->watchdog_due = instant_add(now, feed_interval(s));
@@ -185,7 +185,7 @@ void watchdog_resume(struct supervisor *s, instant now)
         if (s->watchdog == -1)
                 return;
         enum watchdog_closing closing = look_up(s->watchdog, &info);
-        s->watchdog_disarms = closing != WATCHDOG_GOES_ON;
+        s->ledger->watchdog_disarms = closing != WATCHDOG_GOES_ON;
         if (closing == WATCHDOG_DISARMED) /* the program before may not have known */
                 atomic_store(&s->ledger->watchdog_state, LEDGER_WATCHDOG_LOOSE);
         s->watchdog_fed = instant_sub(now, feed_interval(s)); /* at the latest */
@@ -293,13 +293,14 @@ void watchdog_end(struct supervisor *s)
 {
         if (s->watchdog == -1)
                 return;
-        if (exclusive_held(s->ledger) || atomic_load(&s->ledger->reset_wanted))
+        if ((exclusive_held(s->ledger) && !ledger_is_detached(s->ledger)) ||
+            atomic_load(&s->ledger->reset_wanted))
                 log_error(
                         "watchdog: remains armed because %s",
                         atomic_load(&s->ledger->reset_wanted)
                                 ? "the other nodes are waiting for a requested reset of this machine before they take over its groups"
                                 : "some of this node's resources might still be running");
-        else if (write(s->watchdog, "V", 1) == 1 && s->watchdog_disarms)
+        else if (write(s->watchdog, "V", 1) == 1 && s->ledger->watchdog_disarms)
                 log_info("watchdog: disarmed");
         else
                 log_warning("watchdog: cannot be disarmed; it resets this machine in %u s unless havend is "
@@ -307,4 +308,11 @@ void watchdog_end(struct supervisor *s)
                             s->ledger->watchdog_armed_s);
         close(s->watchdog);
         s->watchdog = -1;
+}
+
+void watchdog_suspend(struct supervisor *s)
+{
+        watchdog_end(s);
+        atomic_store(&s->ledger->watchdog_wanted, 0);
+        atomic_store(&s->ledger->watchdog_state, 0);
 }

@@ -280,8 +280,11 @@ void address_renew(struct address *a, instant lease_end)
 {
         if (a->lapsed)
                 return;
-        a->lease_end = instant_max(a->lease_end, lease_end);
-        if (address_is_held(a))
+        bool limits = a->lease_end.us == INSTANT_NEVER.us && lease_end.us != INSTANT_NEVER.us;
+        a->lease_end = limits ? lease_end : instant_max(a->lease_end, lease_end);
+        if (address_is_held(a) && limits)
+                lease_limit(a, instant_now());
+        else if (address_is_held(a))
                 lease_refresh(a, instant_now());
 }
 

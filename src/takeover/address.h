@@ -234,6 +234,8 @@ int lease_adopt(struct address *a, instant now);
 /* The gate is gone: all lifetimes are written anew with the next lease. */
 void lease_shorten(struct takeover *t);
 void lease_refresh(struct address *a, instant now);
+/* The address had no lifetime, and has a lease again. */
+void lease_limit(struct address *a, instant now);
 bool lease_over(const struct address *a, instant now);
 
 /* restore.c: it is held, and not in the kernel. */

@@ -154,3 +154,22 @@ void lease_shorten(struct takeover *t)
         for (struct address *a = t->first; a; a = a->next)
                 a->half_at = instant_min(a->half_at, now);
 }
+
+/* Behind a gate the address can wait for its turn. */
+void lease_limit(struct address *a, instant now)
+{
+        a->half_at = now;
+        if (a->takeover->gated)
+                lease_refresh(a, now);
+        else
+                lease_write(a, now);
+}
+
+int takeover_write_lifetimes(struct takeover *t)
+{
+        int error = 0;
+
+        for (struct address *a = t->first; a && !error; a = a->next)
+                error = address_is_held(a) ? lease_write(a, instant_now()) : 0;
+        return error;
+}

@@ -119,6 +119,9 @@ void address_set_routes(struct address *a, const struct address_routes *routes);
 void address_clear_routes(struct address *a);
 /* Extends the kernel's lifetime (cheap: does nothing if the kernel still has more than half of it). */
 void address_renew(struct address *a, instant lease_end);
+/* Gives all held addresses the lifetime of their lease at once, however long that takes: for a process that is about to exit.
+ * 0 or a negative errno. */
+int takeover_write_lifetimes(struct takeover *t);
 /* Its lease has ended while it was still to be given back: no later one is its. It answers nobody and is not taken, until
  * address_take(). */
 void address_lapse(struct address *a);

@@ -8,7 +8,7 @@
 
 static const char *const node_states[] = {"online", "standby", "offline", "leaving", NULL};
 static const char *const group_states[] = {"started", "starting", "stopping", "stopped",
-                                           "failed",  "blocked",  NULL};
+                                           "failed",  "blocked",  "unknown",  NULL};
 static const char *const health_states[] = {"ok", "warning", "critical", "unknown", NULL};
 static const char *const severities[] = {"warning", "redundancy-lost", "service-down", NULL};
 

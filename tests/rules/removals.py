@@ -209,7 +209,7 @@ REMOVALS = [
      "        instant now = machine_clock(w, m);\n\n        for (uint8_t to = 0; to_mask;",
      "        instant now = instant_add(machine_clock(w, m), span_ms(40));\n\n        for (uint8_t to = 0; to_mask;", "voter-reboots-and-votes-at-once"),
     ("the lease's end is not looked at", 18, T,
-     "        if (have_lease(c))\n                return;\n        for (uint8_t g = 0;",
+     "        if (have_lease(c) || c->promise.detached)\n                return;\n        for (uint8_t g = 0;",
      "        if (true)\n                return;\n        for (uint8_t g = 0;", "split-heals-and-the-newer-leaves"),
     ("a weak arbiter votes against who is heard", 20, A,
      "        if (present * 2 > size)\n                return false;\n", "", "one-way-link-of-a-pair-makes-no-two-owners"),
@@ -446,6 +446,12 @@ REMOVALS = [
     ("migration: the nodes act before they have stored the record", 37, MI,
      "        return version_equal(c->committed.version, c->state.document.version) &&\n"
      "               version_equal(c->saved_version, c->state.document.version);", "        return true;", "migration-late-arrival"),
+    ("a detached node's groups fail over", 39, "src/cluster/maintenance.c",
+     "member_is_unmanaged(&d->member[a->owner])", "d->member[a->owner].maintenance.on", "detach"),
+    ("a node detaches before all have saved the mark", 39, "src/cluster/detach.c",
+     " && is_stored_by_all(c)", " && (true || is_stored_by_all(c))", "detach-unsaved"),
+    ("a returning node never needs its lease again", 39, "src/cluster/detach.c",
+     "c->promise.detached = state == DETACH_EXITING ||", "c->promise.detached |= state == DETACH_EXITING ||", "detach"),
 ]
 
 # The first is removed and nothing happens, for another rule covers for it: the row with both removed.

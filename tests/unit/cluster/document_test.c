@@ -222,6 +222,23 @@ static void a_migration_has_these_bytes(void **state)
         assert_int_equal(document_decode(bytes, n, &back), -EBADMSG);
 }
 
+static void a_detached_node_has_these_bytes(void **state)
+{
+        static struct document d, back;
+        uint8_t bytes[DOCUMENT_BYTES_MAX];
+
+        sample_document(&d);
+        d.member[0].maintenance = (struct maintenance){.on = true, .left = span_us(0x0102)};
+        size_t before = (size_t)document_encode(&d, bytes, sizeof(bytes));
+        d.member[0].detached = true;
+        size_t n = (size_t)document_encode(&d, bytes, sizeof(bytes));
+        assert_int_equal(n, before + 3);
+        assert_non_null(memmem(bytes, n, "\6\0\x08\0\0\0\0\0\0\1\2\7\0\0", 14));
+        assert_int_equal(document_decode(bytes, n, &back), 0);
+        assert_true(back.member[0].detached);
+        assert_false(back.member[1].detached);
+}
+
 static void more_unknown_than_can_be_kept_is_refused(void **state)
 {
         static struct document back;
@@ -347,6 +364,7 @@ int main(void)
                 cmocka_unit_test(it_says_that_the_cluster_was_founded_without_times),
                 cmocka_unit_test(maintenance_of_a_node_and_of_a_resource_has_these_bytes),
                 cmocka_unit_test(a_migration_has_these_bytes),
+                cmocka_unit_test(a_detached_node_has_these_bytes),
                 cmocka_unit_test(more_unknown_than_can_be_kept_is_refused),
                 cmocka_unit_test(changed_bits_never_read_as_the_same),
                 cmocka_unit_test(random_bytes_are_read_as_they_are_or_not_at_all),

@@ -117,6 +117,7 @@ void sample_largest_document(struct document *ret_document)
         *d = (struct document){.member_count = DOCUMENT_NODES_MAX, .maintenance = true};
         for (size_t i = 0; i < DOCUMENT_NODES_MAX; i++)
                 d->member[i] = (struct member){.maintenance.on = true,
+                                               .detached = true,
                                                .standby = true,
                                                .watchdog = span_us(1),
                                                .fencing = true,

@@ -219,6 +219,20 @@ static void migration_phases_keep_their_numbers(void **state)
         assert_refused(packet_decode(body, n, &back), PACKET_BAD_VALUE);
 }
 
+static void a_request_to_detach_is_flag_256(void **state)
+{
+        uint8_t golden[PACKET_BODY_MAX];
+
+        sample_message(&message);
+        int n = packet_encode(&message, golden, sizeof(golden));
+        golden[32] |= 1; /* the high byte of the flags */
+        message.detached = true;
+        assert_int_equal(packet_encode(&message, body, sizeof(body)), n);
+        assert_memory_equal(body, golden, (size_t)n);
+        assert_refused(packet_decode(golden, (size_t)n, &back), PACKET_ACCEPTED);
+        assert_true(back.detached);
+}
+
 /* A section that came later. A release that does not know it passes it over, and the rest counts: so does
  * this one, where a later release says yet more. */
 static void a_penalty_is_said_where_there_is_one(void **state)
@@ -514,6 +528,7 @@ int main(void)
                 cmocka_unit_test(a_restarting_group_is_sent_as_recorded),
                 cmocka_unit_test(a_migration_is_sent_as_recorded),
                 cmocka_unit_test(migration_phases_keep_their_numbers),
+                cmocka_unit_test(a_request_to_detach_is_flag_256),
                 cmocka_unit_test(a_penalty_is_said_where_there_is_one),
                 cmocka_unit_test(how_late_things_come_is_said_now_and_then),
                 cmocka_unit_test(copies_are_passed_over_by_who_does_not_know_them),

@@ -1,0 +1,36 @@
+/* haven-detached (holder.h). The next havend opens the descriptors through /proc and then kills this process. */
+#include "supervisor/holder.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+int main(int argc, char **argv)
+{
+        struct pollfd guards = {.fd = HOLDER_LIFE_FD};
+        sigset_t all, term;
+        int number;
+
+        sigfillset(&all);
+        sigprocmask(SIG_SETMASK, &all, NULL);
+        if (argc > 1 || fcntl(HOLDER_LEDGER_FD, F_GET_SEALS) == -1 ||
+            fcntl(HOLDER_LIFE_FD, F_GETPIPE_SZ) == -1 || chdir("/") == -1 ||
+            write(HOLDER_READY_FD, "", 1) != 1) {
+                fprintf(stderr, HOLDER_PROGRAM " is started by havend and cannot be run directly\n");
+                return EXIT_FAILURE;
+        }
+        close(HOLDER_READY_FD);
+        for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
+                close(fd);
+        sigemptyset(&term);
+        sigaddset(&term, SIGTERM);
+        sigwait(&term, &number);
+        /* At a shutdown, the commands have received SIGTERM too. Their guards would kill them if the pipe were closed. */
+        while (poll(&guards, 1, -1) == -1 && errno == EINTR)
+                ;
+        return EXIT_SUCCESS;
+}
