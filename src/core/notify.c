@@ -63,13 +63,15 @@ static struct notified *entry(struct core *core, uint32_t group)
         return unused;
 }
 
+/* A started group that this core is still adopting has not changed its state. */
 static enum hold_state hold_of(const struct core *core, uint32_t group)
 {
         const struct cluster_promise *p = cluster_promise(core->brain);
 
         for (uint8_t i = 0; i < p->tenure_count; i++)
                 if (p->tenure[i].group == group)
-                        return p->tenure[i].hold;
+                        return p->tenure[i].hold == HOLD_STARTING && p->tenure[i].goes_on ? HOLD_STARTED
+                                                                                          : p->tenure[i].hold;
         return HOLD_NONE;
 }
 
