@@ -299,10 +299,12 @@ _/run/haven/view.sock_, _/run/haven/locks.sock_
 	Programs use _view.sock_ to query the state of the cluster, and _locks.sock_ to acquire cluster-wide locks. See *haven-socket*(7).
 
 _/run/haven/running.conf_
-	A copy of the configuration that is in effect. When haven-core starts, it normally reads the configuration file. In the following two
+	A copy of the configuration that is in effect. When haven-core starts, it normally reads the configuration file. In the following
 	cases, haven-core reads _running.conf_ instead and logs an event:
 
 	- haven-core was restarted after a crash, and a group that runs on this node is missing from the configuration file.
+	- havend was restarted after a crash, and a group with *exclusive = data* that might still run on this node is missing from the
+	  configuration file.
 	- The cluster is in maintenance mode, and the configuration file would change the resources of a group on this node.
 
 _/run/haven/unconfirmed.conf_

@@ -114,6 +114,21 @@ static void watchdog_resets(struct stage *s)
         expect_settles(s, span_s(10));
 }
 
+/* The new havend holds nothing and feeds the watchdog, but the data of the previous one is still in use. */
+static void watchdog_of_a_havend_without_the_group(struct stage *s)
+{
+        stage_wait_some(s, span_ms(100));
+        world_configure(s->w, 1, 4, false);
+        world_restart_haven(s->w, 1, span_ms(20));
+        stage_run(s, span_s(4));
+        world_isolate(s->w, 1, true);
+        stage_run(s, span_s(10));
+        expect(s, !world_runs(s->w, 0, 1) && !world_runs(s->w, 2, 1), "group1 was started on a second node");
+        world_isolate(s->w, 1, false);
+        world_configure(s->w, 1, 0, true);
+        expect_settles(s, span_s(10));
+}
+
 /* Two nodes, no third vote: after a split the one that holds the data powers the other off. */
 static void split_pair_with_data(struct stage *s)
 {
@@ -273,6 +288,10 @@ const struct scenario scenarios_fence[] = {
          "started elsewhere when the reset is certain",
          {.nodes = 3, .data = true, .watchdog = {2000000}},
          watchdog_resets},
+        {"watchdog-of-a-havend-without-the-group",
+         "frees no data that an earlier havend has left running",
+         {.nodes = 3, .data = true, .watchdog = {2000000}},
+         watchdog_of_a_havend_without_the_group},
         {"split-pair-with-data-holder-shoots-first",
          "two leaders of a weak arbiter, one fence race",
          {.nodes = 2, .data = true, .fence = true},

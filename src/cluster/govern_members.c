@@ -117,6 +117,45 @@ static void expire_maintenances(struct cluster *c)
         }
 }
 
+static bool may_have_left_running(const struct assignment *a, uint8_t node, uint64_t boot)
+{
+        for (uint8_t i = 0; i < a->debt_count; i++)
+                if (a->debt[i].node == node && a->debt[i].boot == boot)
+                        return true;
+        return a->from == node || (a->owner == node && a->owner_boot != boot);
+}
+
+/* Rule 15: a havend feeds its watchdog although data that an earlier havend has left is in use, if its configuration lacks that
+ * group. */
+static bool ignores_leftover_data(const struct cluster *c, uint8_t node)
+{
+        if (is_self(c, node) || c->peer[node].heard.us == 0)
+                return false;
+        for (uint8_t g = 0; g < c->settings->group_count; g++) {
+                if (c->facts[g][node].knows || !c->settings->group[g].data || is_lock(c, g))
+                        continue;
+                const struct assignment *a = assigned(c, g);
+                if (a && may_have_left_running(a, node, boot_of(c, node)))
+                        return true;
+        }
+        return false;
+}
+
+static void record_watchdog(struct cluster *c, uint8_t node)
+{
+        const struct member *m = &c->state.document.member[node];
+        span watchdog = is_self(c, node) ? c->watchdog : c->peer[node].is.watchdog;
+
+        if (boot_of(c, node) != m->boot || (watchdog.us == 0 && m->watchdog.us == 0))
+                return;
+        if (ignores_leftover_data(c, node))
+                watchdog = SPAN_ZERO;
+        else if (!peer_present(c, node))
+                return;
+        if (watchdog.us != m->watchdog.us)
+                document_edit(c)->member[node].watchdog = watchdog;
+}
+
 void govern_members(struct cluster *c)
 {
         uint8_t common = common_level(c);
@@ -130,9 +169,7 @@ void govern_members(struct cluster *c)
                         document_edit(c)->member[i].boot = boot_of(c, i);
                         document_edit(c)->member[i].fenced = 0; /* it is back */
                 }
-                span watchdog = is_self(c, i) ? c->watchdog : c->peer[i].is.watchdog;
-                if (peer_present(c, i) && boot_of(c, i) == m->boot && watchdog.us != m->watchdog.us)
-                        document_edit(c)->member[i].watchdog = watchdog;
+                record_watchdog(c, i);
                 if (!m->standby || m->standby_left.us == 0 ||
                     !instant_reached(c->now, instant_add(c->standby_since[i], m->standby_left)))
                         continue;

@@ -2,7 +2,8 @@
  * anew, and the file may have lost a group meanwhile that runs here, or have another `everywhere` for it.
  * `haven reload` and `haven restart` refuse such a file; where nobody was asked, the next core goes on with
  * the configuration before it, which can name what it adopts and stop it. The same holds for
- * changed resources during maintenance, when nothing may be stopped. */
+ * changed resources during maintenance, when nothing may be stopped, and for the first core after a crash of havend, which must
+ * stop the data groups that the previous havend has left running. */
 #include "core/core.h"
 
 #include "base/file.h"
@@ -16,6 +17,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 static void on_mistake(void *user, const char *file, int line, const char *text)
 {
@@ -79,13 +81,49 @@ static bool is_changed_in_maintenance(const struct core *core, const char *path)
         return changed;
 }
 
+static bool is_or_was_on(const struct document *d, const struct assignment *a, uint32_t node_id)
+{
+        bool found = (a->owner != NODE_NONE && d->member[a->owner].name == node_id) ||
+                     (a->from != NODE_NONE && d->member[a->from].name == node_id);
+
+        for (uint8_t i = 0; i < a->debt_count; i++)
+                found |= d->member[a->debt[i].node].name == node_id;
+        return found;
+}
+
+/* Whether the file lacks a data group that the previous havend may have left running. This havend would not stop such a group, but
+ * would keep the watchdog from resetting the machine (rule 15). `path` does not exist after a reboot or a clean shutdown. */
+static bool lacks_leftover_data(const struct core *core, const char *path)
+{
+        char text[STATE_TEXT];
+        struct state s;
+        bool good, lacks = false;
+
+        if (access(path, F_OK) == -1 || state_load(core->options.state_dir, &s, text) != 0)
+                return false;
+        struct config *before = config_load_at_start(path, ignore_mistake, NULL, &good);
+        for (size_t i = 0; before && i < before->group_count; i++) {
+                const struct config_group *g = &before->group[i];
+                const struct assignment *a = document_group_const(&s.document, g->id);
+                lacks |= a && g->exclusive == EXCLUSIVE_DATA &&
+                         config_find_group(core->config, g->name) < 0 &&
+                         is_or_was_on(&s.document, a, core->config->node[core->self].id);
+        }
+        config_free(before);
+        return lacks;
+}
+
 void core_before_choose(struct core *core)
 {
         struct ledger *l = core->inherited.ledger;
         char path[PATH_SIZE];
 
-        if (l->core <= 1)
+        if (l->core <= 1) {
+                if (path_join(core->options.run_dir, PATH_RUNNING, path) == 0 &&
+                    lacks_leftover_data(core, path))
+                        core->file_refused = go_on_with(core, path);
                 return;
+        }
         if (core_confirm_is_over(core, path) && go_on_with(core, path)) {
                 core->taken_back = true;
                 return;
@@ -106,6 +144,14 @@ void core_before_keep(struct core *core)
         free(text);
         if (error)
                 log_warning("cannot write %s/%s: %s", core->options.run_dir, PATH_RUNNING, strerror(-error));
+}
+
+void core_before_forget(const struct core *core)
+{
+        char path[PATH_SIZE];
+
+        if (path_join(core->options.run_dir, PATH_RUNNING, path) == 0)
+                unlink(path);
 }
 
 void core_before_tell(struct core *core)

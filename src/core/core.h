@@ -407,6 +407,8 @@ void core_before_choose(struct core *core);
 void core_before_tell(struct core *core);
 /* What is in force from now on, for the core that follows. */
 void core_before_keep(struct core *core);
+/* All groups have stopped, so the next havend may start with any configuration. */
+void core_before_forget(const struct core *core);
 
 /* view.c */
 void core_view(void *user, struct view *ret_view);

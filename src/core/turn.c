@@ -151,6 +151,7 @@ static void withdraw(struct core *core)
 static void leave(struct core *core)
 {
         core->exiting = true;
+        core_before_forget(core);
         log_info("%s has stopped its groups and left the cluster", core->config->node[core->self].name);
         if (!core_notify_leave(core, withdraw))
                 withdraw(core);

@@ -172,3 +172,24 @@ def test_maintenance_refuses_a_reload_and_ends_with_one_instance(agent_pair):
     assert runs_on(c) == ["alpha"]
     c["alpha"].haven("reload")
     wait_for(lambda: "start two" in sh(c, "alpha", "cat /run/thing/calls"), 90, "the reload is accepted")
+
+
+def test_a_group_that_was_removed_from_the_file_is_stopped_after_a_crash(agent_pair):
+    c = agent_pair
+    alpha = c["alpha"]
+    c.reconfigure(c.text + "group other { nodes = {alpha, beta}  address %s/24 { device = front } }\n" % c.lab.floating())
+    c.start()
+    c.wait_group("db", "alpha")
+    c.wait_status(lambda s: all(g["state"] == "started" for g in s["groups"]), "both groups have started")
+    c["beta"].stop()
+    c.configure("alpha", c.text.replace(THING, ""))
+    sh(c, "alpha", ": >/run/thing/calls")
+    alpha.kill_all()
+    alpha.start()
+    wait_for(lambda: "stop one" in sh(c, "alpha", "cat /run/thing/calls"), 60, "the new havend stops the resource")
+    wait_for(lambda: alpha.status() and "the previous configuration stays in effect" in events(alpha), 60, "the file is refused")
+
+    alpha.stop()  # after a clean shutdown, the file is accepted
+    alpha.start()
+    assert [g["name"] for g in wait_for(alpha.status, 60, "havend responds")["groups"]] == ["other"]
+    assert runs_on(c) == []

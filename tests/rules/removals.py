@@ -188,6 +188,8 @@ REMOVALS = [
      "        if (a->debt_count != 0 && group->data && !presumed)\n", "        if (false && presumed)\n", "released-data-of-a-split-pair"),
     ("an armed watchdog's time is not waited for", 15, F,
      "            instant_reached(c->now, watchdog_over(c, d->node)))", "            true)", "data-freed-by-the-watchdog"),
+    ("the watchdog of a havend that lacks the group counts", 15, "src/cluster/govern_members.c",
+     "        if (ignores_leftover_data(c, node))", "        if (false)", "watchdog-of-a-havend-without-the-group"),
     ("fencing that failed counts", 15, F,
      "        if (event->yes) {", "        if (true) {", "fencing-that-failed-frees-nothing"),
     ("data committed alone is not doubted", 15, F,
