@@ -1,6 +1,7 @@
 #include "config/secret.h"
 
 #include "base/text.h"
+#include "config/mirror.h"
 #include "config/walk.h"
 
 #include <ctype.h>
@@ -222,7 +223,7 @@ static hide_fn *hide_of(const struct word *w)
                 return hide_login;
         if (w->type == &type_sip_uri)
                 return hide_sip_password;
-        return w->type == &type_command ? hide_arguments : NULL;
+        return w->type == &type_command || w->type == &type_mirror_command ? hide_arguments : NULL;
 }
 
 /* One value as quoted_print() wrote it, from `text` on: without quotes in `raw`. Returns what follows it. */

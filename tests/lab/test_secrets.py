@@ -28,6 +28,8 @@ group agent { nodes = {alpha, beta}
     ocf thing { agent = lab:thing  passwd = "@ocf@ a!"  options = "user=app,password=@ocfoptions@,vers=3"
                 dsn = "postgres://app:@ocfurl@@db/shop" }
 }
+group files { nodes = {alpha, beta}  initial-state = stopped
+    mirror DIR/mirrored { on-change = "/bin/true --token @onchange@" } }
 group script { nodes = {alpha, beta}  script legacy { command = "DIR/script --password @script@"  style = heartbeat } }
 group disk { nodes = {alpha, beta}  initial-state = stopped
     filesystem /mnt/secret { device = /dev/missing  options = "noatime,password=@mount@"
@@ -113,7 +115,7 @@ ROUTES = "", "status", "events", "timeline", "checks", "lvs", "explain?group=age
 PUBLIC = """base brick ca cert cert-key certificate config data database device directory disk for group host hosts key key-prefix
     lease ldirectord mount path persistence-engine plug pool program programs query replication-ca runs-in server-name service state type
     user users""".split()
-FREE_TEXT = "text|texts|line|string|command|path|file|url|own_url|endpoints|headers|environment|sip_uri"
+FREE_TEXT = "text|texts|line|string|command|mirror_command|path|file|url|own_url|endpoints|headers|environment|sip_uri"
 
 
 def plant(text, version="a"):
