@@ -13,8 +13,7 @@ from server import BARE, Server, own_disk
 
 ADDRESS = "10.77.0.111"
 PACKAGES = ["haven-common", "haven-mirror", "haven"]
-# `haven restart` must finish within the node's lease, or the node stops its groups. A busy machine can outlast the default lease.
-CONFIG = """cluster shop { heartbeat = 200ms  dead = 2s }
+CONFIG = """cluster shop { }
 node alpha { address = {10.77.0.1, 10.77.1.1} }
 node beta { address = {10.77.0.2, 10.77.1.2} }
 group web {
