@@ -1,20 +1,22 @@
-/* haven.h - for programs that want to know whether their group of a haven cluster is here, or want a lock in it.
+/* libhaven lets a program find out whether its group in a haven cluster runs on this node, and acquire
+ * cluster-wide locks.
  *
  *     struct haven *h;
  *     struct haven_role role;
  *     haven_open(NULL, &h);
  *     if (haven_role(h, "shop", &role) == 0 && role.state == HAVEN_ACTIVE)
- *             ...                                       this node runs it, until role.until_us at least
+ *             ...             this node runs the group, at least until role.until_us
  *
- * A program that wants to be told waits until haven_fd() is readable, in whatever loop it has, and then calls
- * haven_next() until that returns 0.
+ * To be notified of changes, wait in your event loop until haven_fd() is readable, and then call haven_next()
+ * until it returns 0.
  *
- * There is no thread and nothing global; a handle is for one thread at a time. havend may start, end and be
- * replaced meanwhile: a handle goes on. No call waits. Whoever may read the run directory of havend may use
- * this; no special right is needed. Link with what `pkg-config --cflags --libs libhaven` says.
+ * The library has no threads and no global state. Only one thread at a time may use a handle. A handle
+ * remains valid when havend starts, exits or is upgraded. No function blocks. Reading roles requires only
+ * read access to havend's run directory. Link with the flags from `pkg-config --cflags --libs libhaven`.
  *
- * What cannot be known: a program that stood still between asking and acting acts late. Whatever it writes to
- * should therefore refuse a token that is lower than one it has seen. */
+ * A program can be paused between checking its role and acting on the result, so that it acts after the group
+ * has moved. The library cannot detect this. Any storage that the program writes to should therefore reject a
+ * token that is lower than the highest token it has seen. */
 #pragma once
 
 #include <stdint.h>
@@ -23,73 +25,92 @@
 extern "C" {
 #endif
 
-#define HAVEN_NAME_SIZE 32 /* of a name of a group or node, with its end */
+#define HAVEN_NAME_SIZE 32 /* Size of a group or node name, including the terminating NUL. */
 
 struct haven;
 
 enum haven_state {
-        HAVEN_AWAY = 0,     /* nothing of the group runs on this node */
-        HAVEN_STARTING = 1, /* it is being started here */
-        HAVEN_ACTIVE = 2,   /* it runs here */
-        HAVEN_LEAVING = 3,  /* it ends here: begin nothing new */
+        HAVEN_AWAY = 0,     /* No part of the group runs on this node. */
+        HAVEN_STARTING = 1, /* The group is starting on this node. */
+        HAVEN_ACTIVE = 2,   /* The group runs on this node. */
+        HAVEN_LEAVING = 3,  /* The group is stopping on this node; do not begin new work. */
 };
 
 struct haven_role {
-        uint32_t state;      /* enum haven_state; take what you do not know for HAVEN_AWAY */
-        uint32_t everywhere; /* 1: the group runs on all its nodes at once, and no token tells them apart */
-        uint64_t token;      /* higher with each new owner, in the whole cluster; 0: nobody has had it yet */
-        /* Microseconds of CLOCK_BOOTTIME; 0: not here. HAVEN_ACTIVE: nobody else has it before then, unless
-         * it leaves in good order; grows with each heartbeat. HAVEN_LEAVING: then it is over at the latest.
-         */
+        uint32_t state; /* An enum haven_state. Treat unknown values as HAVEN_AWAY. */
+        /* 1 if the group runs on all of its nodes at once. The token does not distinguish these nodes. */
+        uint32_t everywhere;
+        /* Fencing token. It increases with each new owner, across the whole cluster. 0 if the group has never
+         * had an owner. */
+        uint64_t token;
+        /* A time in microseconds of CLOCK_BOOTTIME, or 0 if the group is not on this node. For HAVEN_ACTIVE,
+         * no other node gets the group before this time, unless this node stops the group cleanly first. Each
+         * heartbeat extends the time. For HAVEN_LEAVING, this is the deadline by which the group will have
+         * stopped. */
         int64_t until_us;
-        char node[HAVEN_NAME_SIZE]; /* which has it, as far as this one knows; "" none */
-        uint64_t reserved[4];       /* 0 */
+        char node[HAVEN_NAME_SIZE]; /* The group's owner as far as this node knows; "" if there is none. */
+        uint64_t reserved[4];       /* Always 0. */
 };
 
 struct haven_event {
         char group[HAVEN_NAME_SIZE];
-        struct haven_role role; /* what it is now */
+        struct haven_role role; /* The group's current role. */
 };
 
-/* `directory`: the run directory of havend. NULL: that of the socket in $HAVEN_SOCKET, else /run/haven.
- * havend need not run. 0, or a negative errno; end with haven_close(). */
+/* Creates a handle, which the caller must free with haven_close(). `directory` is havend's run directory. If
+ * it is NULL, the directory of the socket in $HAVEN_SOCKET is used, or /run/haven if that variable is not
+ * set. havend does not have to be running. Returns 0 or a negative errno. */
 int haven_open(const char *directory, struct haven **ret_haven);
+/* Releases the handle's locks and frees the handle. */
 void haven_close(struct haven *h);
 
-/* Fills `ret_role`, which is right to act on whatever is returned. 0; -ENOENT: havend knows no such group;
- * -ENOTCONN: no havend runs here, so nothing does. Reads memory, and may be asked before each deed. */
+/* Fills `ret_role` with this node's role for `group`. The role is safe to act on even if an error is
+ * returned. Returns 0, -ENOENT if havend does not know the group, or -ENOTCONN if havend is not running on
+ * this node (in which case no group runs here). The function reads shared memory, and is cheap enough to call
+ * before every action. */
 int haven_role(struct haven *h, const char *group, struct haven_role *ret_role);
 
-/* A descriptor to poll for reading; it stays the same, and is the handle's to close. */
+/* Returns a file descriptor to poll for reading. The descriptor never changes. It belongs to the handle, so
+ * do not close it. */
 int haven_fd(const struct haven *h);
 
-/* The next group that is here in another way than when this handle last told: state, token or node. After
- * haven_open(), once each group that anybody has. 1: `ret_event` is filled; 0: nothing more now; or a
- * negative errno. */
+/* Reports the next group whose state, token or node has changed since this handle last reported it. After
+ * haven_open(), every group that has an owner is reported once. Returns 1 if `ret_event` was filled, 0 if
+ * there are no more changes at present, or a negative errno. */
 int haven_next(struct haven *h, struct haven_event *ret_event);
 
-/* --- locks: one holder in the whole cluster, for whoever asks, with nothing about it in a file --- */
+/* Locks. A lock has at most one holder in the whole cluster. Locks are created on request and need no
+ * configuration. */
 
-/* Asks for the lock `name` if this handle has not yet, and says how that stands: call it again whenever haven_next() has
- * returned 0, and before each deed.
+/* Requests the lock `name` unless this handle has already requested it, and fills `ret_role` with the state
+ * of the request. Call the function again whenever haven_next() has returned 0, and before every action that
+ * needs the lock.
  *
- *     HAVEN_STARTING  another has it (`node`, if that is known), or it is on its way here
- *     HAVEN_ACTIVE    it is this handle's: until `until_us` at least, and under `token`, which is higher with each holder
- *     HAVEN_LEAVING   it is taken away: end what you do and call haven_unlock()
- *     HAVEN_AWAY      it is over, for good: to ask again, call haven_unlock() first
+ *     HAVEN_STARTING  The lock has another holder (on `node`, if known), or is being granted.
+ *     HAVEN_ACTIVE    This handle holds the lock, at least until `until_us`. `token` increases
+ *                     with each new holder.
+ *     HAVEN_LEAVING   The lock is being revoked. Finish your work and call haven_unlock().
+ *     HAVEN_AWAY      The request has ended. Call haven_unlock() before you request the lock again.
  *
- * Two handles are two who ask, in one program too. `grace_ms`: how long the program needs to end its work once it is
- * HAVEN_LEAVING; 0: 10 s. Never waits. 0; -ENOTCONN: no havend takes the wish yet, and the handle goes on trying; -EPERM:
- * it is refused, haven_lock_refusal() says why; -EINVAL: that is no name (up to 30 letters, digits, '.', '_', '-'). */
+ * Two handles compete for a lock even if they belong to the same program. `grace_ms` is the time that the
+ * program needs to finish its work in the state HAVEN_LEAVING; 0 means 10 s. The function never blocks. It
+ * returns 0 or one of these errors:
+ *
+ *     -ENOTCONN  havend has not accepted the request yet. The handle keeps trying.
+ *     -EPERM     The request was refused. haven_lock_refusal() returns the reason.
+ *     -EINVAL    `name` is not valid (up to 30 letters, digits, '.', '_' and '-'). */
 int haven_lock(struct haven *h, const char *name, uint32_t grace_ms, struct haven_role *ret_role);
-/* Gives it back, or stops asking. So does haven_close(), and the end of the process. */
+/* Releases the lock, or cancels the request for it. haven_close() and the exit of the process have the same
+ * effect. */
 void haven_unlock(struct haven *h, const char *name);
-/* Why it was refused, for people; "" it was not. Valid until haven_unlock(). */
+/* Returns a human-readable reason why the lock was refused, or "" if it was not refused. The string is valid
+ * until haven_unlock(). */
 const char *haven_lock_refusal(const struct haven *h, const char *name);
 
-/* Says that the program lives, by the time of the file `path`, which is made if need be. A `check heartbeat { path age }` in
- * the group restarts the group, or moves it, when that is silent for longer than `age`. For a directory in memory, such
- * as one below /run. 0, or a negative errno. */
+/* Signals that the program is alive by updating the modification time of the file `path`, which is created if
+ * necessary. If the group has a `check heartbeat { path age }`, haven restarts or moves the group when the
+ * file is older than `age`. The file should be on an in-memory file system, such as /run. Returns 0 or a
+ * negative errno. */
 int haven_beat(struct haven *h, const char *path);
 
 #ifdef __cplusplus
