@@ -1,8 +1,9 @@
+/* The recorded scheduling delays that schedule_jitter.c replays. */
 #include "jitter.h"
 
 #include "base/text.h"
 
-/* A guest of two processors on which programs are built and tested all the time: a quarter of an hour. */
+/* 15 minutes on a virtual machine with two processors that was continuously building and testing programs. */
 static const struct jitter_row busy[] = {
         /* clang-format off */
         {22478, 8356}, {500, 10157}, {14299, 19799}, {100, 20027}, {99, 9962}, {15100, 10058}, {100, 20044},
@@ -71,8 +72,8 @@ static const struct jitter_row busy[] = {
         /* clang-format on */
 };
 
-/* An ordinary process in a container that may use 30 ms of the processor in each 0.7 s, and now and then wants more: ten
- * minutes, of which what was late by less than 10 ms is left out. */
+/* 10 minutes of a process without real-time priority, in a container that may use 30 ms of CPU time per 0.7 s
+ * and sometimes needs more. Delays of less than 10 ms are omitted. */
 static const struct jitter_row limited[] = {
         /* clang-format off */
         {21677, 21569}, {95, 25400}, {200, 10412}, {14748, 25550}, {218, 15779}, {100, 20553},

@@ -1,12 +1,12 @@
-/* jitter.h - how late real machines woke a real-time process that slept for ten milliseconds, again and again; as
- * record-jitter found it. */
+/* Scheduling delays that were measured on real machines, for `haven-sim --jitter`. The script record-jitter
+ * produced them by repeatedly sleeping for 10 ms and recording how late it woke up. */
 #pragma once
 
 #include <stddef.h>
 #include <stdint.h>
 
 struct jitter_row {
-        uint16_t after_ms; /* since the row before */
+        uint16_t after_ms; /* time since the previous row */
         uint32_t late_us;
 };
 

@@ -1,4 +1,5 @@
-/* haven-sim: scenarios by name, and random schedules against the invariants. */
+/* The main program of haven-sim, the deterministic simulator for src/cluster. It runs either named scenarios
+ * (scenarios.h) or random fault schedules (schedule.h), and checks the cluster's invariants. */
 #include "scenarios.h"
 #include "schedule.h"
 #include "tally.h"
@@ -16,17 +17,17 @@
 
 #define JOBS_MAX 64
 
-#define NODES_USUAL 9 /* at most, unless more are asked for: the cost grows with their pairs */
+#define NODES_USUAL 9 /* default maximum; the cost grows with the number of node pairs */
 
 struct options {
         struct schedule_options schedule;
         uint64_t first, last;
         int jobs;
-        bool stop; /* at the first violation */
+        bool stop; /* stop at the first violation */
         bool trace;
         bool scenarios;
-        const char *scenario; /* NULL: all */
-        unsigned every;       /* of a scenario's seeds: 1 is each */
+        const char *scenario; /* NULL: all scenarios */
+        unsigned every;       /* run a scenario with every Nth seed */
 };
 
 static const char help[] =
@@ -67,7 +68,7 @@ static void on_signal(int number)
         told_to_stop = 1;
 }
 
-/* --- one process's share --- */
+/* --- The seeds of one process --- */
 
 static void print_failure(const struct options *o, uint64_t seed, const struct schedule_result *r)
 {
@@ -103,7 +104,7 @@ static void run_share(const struct options *o, int job, struct tally *t)
         }
 }
 
-/* --- all of them --- */
+/* --- Parallel jobs --- */
 
 static bool send_all(int fd, const void *bytes, size_t n)
 {
@@ -152,7 +153,8 @@ static int start_job(const struct options *o, int job, int *ret_fd)
         _exit(send_all(ends[1], t, sizeof(*t)) ? 0 : 2);
 }
 
-/* False: a job ended without its tally. */
+/* Runs the seeds in child processes, and adds their results to `all`. Returns false if a job fails to start
+ * or to deliver its result. */
 static bool run_jobs(const struct options *o, struct tally *all)
 {
         int fd[JOBS_MAX] = {0}, status;
@@ -197,7 +199,7 @@ static int run(const struct options *o)
         return failed;
 }
 
-/* --- the command line --- */
+/* --- Command line --- */
 
 static bool parse_seeds(const char *text, struct options *o)
 {
@@ -298,7 +300,7 @@ int main(int argc, char **argv)
                             .every = 1};
         struct sigaction action = {.sa_handler = on_signal};
 
-        /* what one world gives back the next one takes, without the kernel between them */
+        /* Keep freed memory in the process, so that the next world reuses it without system calls. */
         mallopt(M_MMAP_THRESHOLD, 32 << 20);
         mallopt(M_TRIM_THRESHOLD, 1 << 30);
         mallopt(M_TOP_PAD, 16 << 20);

@@ -1,3 +1,4 @@
+/* Runs the scenarios of the files scenarios_*.c, and implements their helper functions (stage.h). */
 #include "scenarios.h"
 
 #include "stage.h"
@@ -6,7 +7,7 @@
 #include <stdarg.h>
 #include <string.h>
 
-/* --- what plays are written with --- */
+/* --- Helpers for scenarios --- */
 
 void expect(struct stage *s, bool ok, const char *format, ...)
 {
@@ -85,7 +86,7 @@ uint8_t stage_other(const struct stage *s, uint8_t node)
         return node == 0 ? 1 : 0;
 }
 
-/* --- playing them --- */
+/* --- Running scenarios --- */
 
 static const struct scenario *const books[] = {
         scenarios_rules,     scenarios_strong,      scenarios_pair,     scenarios_operate,
@@ -121,12 +122,12 @@ static struct world_config quiet_network(const struct scenario *what, uint64_t s
 static void begin(struct stage *s, const struct scenario *what)
 {
         bool knows_all = !what->config.older ||
-                         !what->config.copies; /* an earlier release has no group0 with copies */
+                         !what->config.copies; /* an older release does not know a replicated group0 */
         if (what->config.initial != CLUSTER_INITIAL_STARTED || what->config.initial_standby)
                 world_run(s->w, span_s(5));
         else if (knows_all)
                 expect_settles(s, span_s(20));
-        world_run(s->w, span_s(3)); /* long enough that failback may go everywhere */
+        world_run(s->w, span_s(3)); /* long enough for every failback to complete */
         for (uint8_t g = !knows_all || what->config.initial_standby & 1; g < 2; g++)
                 expect_holder(s, g, what->config.words & WORDS_WITH ? 0 : g % what->config.nodes);
         world_reset_figures(s->w);
@@ -152,7 +153,8 @@ static bool play(const struct scenario *what, unsigned every, bool trace)
 {
         bool ok = true;
 
-        uint64_t seeds = what->config.nodes > 16 ? 2 : STAGE_SEEDS; /* a thousand times as many messages */
+        /* large clusters send up to a thousand times as many messages */
+        uint64_t seeds = what->config.nodes > 16 ? 2 : STAGE_SEEDS;
 
         for (uint64_t seed = 1; seed <= seeds && ok; seed += every)
                 ok = play_once(what, seed, trace ? stdout : NULL);

@@ -1,11 +1,13 @@
-/* scenarios.h - stories that random schedules alone do not find, each kept under its name (docs/safety.md
- * cites them). Each is played with several seeds, so that its faults meet every phase of a heartbeat. */
+/* Scenarios: scripted sequences of faults that random schedules alone do not find. docs/safety.md cites them
+ * by name. Each scenario runs with several seeds, so that its faults occur in every phase of the heartbeat
+ * interval. */
 #pragma once
 
 #include <stdbool.h>
 #include <stdio.h>
 
 void scenarios_list(FILE *out);
-/* Plays the one of that name, or all with NULL, with each `every`th of its seeds. With `stop` no more after the
- * first that fails. Number of those that failed, -1 if there is no such. */
+/* Runs the named scenario, or all scenarios if `name` is NULL, with every `every`th seed. With `stop`, no
+ * scenario is run after the first failure. Returns the number of failed scenarios, or -1 if the name is
+ * unknown. */
 int scenarios_play(const char *name, unsigned every, bool trace, bool stop);

@@ -1,11 +1,11 @@
-/* Two nodes and a third vote that is none of them, of each kind: what a strong arbiter promises
- * (cluster/arbiter.h) it keeps in whatever way it does, and no schedule may show two owners. */
+/* Scenarios with two nodes and a strong arbiter, run once for each of witness, etcd and disk. Every type must
+ * keep the promises of cluster/arbiter.h, so a group must never have two owners. */
 #include "stage.h"
 
 #include "world_arbiter.h"
 #include "world_disk.h"
 
-/* One kind takes longer than another: its operations, its reading. */
+/* The limit for a failover. It allows for the slowest type of arbiter. */
 #define TAKEN_WITHIN span_ms(600)
 
 static void nobody_twice(struct stage *s)
@@ -14,7 +14,8 @@ static void nobody_twice(struct stage *s)
                 expect(s, world_both_held(s->w, g).us == 0, "two held group%u", g);
 }
 
-/* How a split must end: one side has both groups, and it never lets go of what it had. */
+/* Checks the outcome of a partition: one node holds both groups, and its own group was never interrupted.
+ * Returns that node. */
 static uint8_t expect_one_side(struct stage *s)
 {
         uint8_t side = world_holder(s->w, 0);
@@ -67,7 +68,8 @@ static void power_cut(struct stage *s)
         expect(s, world_gate_closed(s->w, !dead).us == 0, "the gate of the survivor's own group closed");
 }
 
-/* Rule 20: losing the arbiter alone changes nothing; then a node more, and nobody may hold anything. */
+/* Tests rule 20. The loss of the arbiter alone changes nothing. If a node then fails too, no node may hold a
+ * group. */
 static void lost_then_node(struct stage *s)
 {
         uint8_t dead = (uint8_t)(s->seed % 2);
@@ -92,8 +94,9 @@ static void lost_then_node(struct stage *s)
                 expect_holder(s, g, !dead);
 }
 
-/* Rules 21 and 24: the leader of a cut pair renews by the arbiter until it loses that too; the other counts D
- * from the last renewal that the arbiter has seen, or it has. */
+/* Tests rules 21 and 24. In a partition, the leader renews its lease through the arbiter until it loses the
+ * arbiter too. The other node must wait for the failure timeout, counted from the last renewal that the
+ * arbiter or the node itself has seen. */
 static void lost_after_renewals(struct stage *s)
 {
         world_cut_pair(s->w, 0, 1, true);
@@ -113,7 +116,8 @@ static void lost_after_renewals(struct stage *s)
         expect_settles(s, span_s(5));
 }
 
-/* Each operation takes long: a renewal is written between the other's last look and its ballot. */
+/* Runs lost_after_renewals() with a slow disk, so that a renewal is written between the other node's last
+ * read and its ballot. */
 static void slow_lost_after_renewals(struct stage *s)
 {
         for (uint8_t i = 0; i < 2; i++)
@@ -121,7 +125,8 @@ static void slow_lost_after_renewals(struct stage *s)
         lost_after_renewals(s);
 }
 
-/* Rules 7 and 22: what was decided with the arbiter alone is found there by who was not there. */
+/* Tests rules 7 and 22. A decision that was committed with only the arbiter must reach the node that was off
+ * at the time. */
 static void alone_has_newest(struct stage *s)
 {
         stage_wait_some(s, span_ms(100));
@@ -139,10 +144,10 @@ static void alone_has_newest(struct stage *s)
         expect(s, version_compare(cluster_document(world_brain(s->w, 1))->version, newest) > 0,
                "it leads without what the arbiter had");
         expect_holder(s, 1, 1);
-        expect_holder(s, 0, NODE_NONE); /* stopped, as was ordered */
+        expect_holder(s, 0, NODE_NONE); /* the stop command is still in effect */
 }
 
-/* Runs until the leader has written that all understand the next level. */
+/* Runs until the leader has raised the feature level. */
 static void run_to_next_level(struct stage *s, uint8_t leader)
 {
         const struct document *d = cluster_document(world_brain(s->w, leader));
@@ -152,9 +157,10 @@ static void run_to_next_level(struct stage *s, uint8_t leader)
         expect(s, d->feature_level == FEATURE_NEWEST + 1, "the level does not rise");
 }
 
-/* Rules 7, 22, 27: both are upgraded, and the level rises as one is cut off from the other and from the
- * arbiter. That one goes back to its older release and is left alone. It cannot read the document that it is
- * handed, so it must not be voted for: it would lead without what is committed. */
+/* Tests rules 7, 22 and 27. Both nodes are upgraded, and the feature level rises just as one node is cut off
+ * from its peer and from the arbiter. That node is downgraded, and its peer then fails. The downgraded node
+ * cannot read the replicated state that the arbiter passes to it. It must not get the arbiter's vote, because
+ * it would become the leader without the committed state. */
 static void older_release_stays_out(struct stage *s)
 {
         const uint8_t leader = 0, other = 1;
@@ -192,7 +198,7 @@ static void expect_nobody(struct stage *s)
         nobody_twice(s);
 }
 
-/* The nodes hear each other again and tell it what they know; then it stands in for either. */
+/* Reconnects the nodes, and checks that the arbiter is readmitted and can vote in a failover again. */
 static void expect_readmitted(struct stage *s)
 {
         world_isolate(s->w, 0, false);
@@ -207,8 +213,8 @@ static void expect_readmitted(struct stage *s)
         expect_unheld_at_most(s, 0, TAKEN_WITHIN);
 }
 
-/* Rule 6: with its state it lost whom it voted for and what it kept: it must not be anybody's vote until a
- * leader that does not need it says so. */
+/* Tests rule 6. An arbiter that loses its state has forgotten its vote and the replicated state. It must not
+ * vote until a leader that does not need its vote readmits it. */
 static void loses_state(struct stage *s)
 {
         world_isolate(s->w, 0, true);
@@ -223,8 +229,8 @@ static void loses_state(struct stage *s)
         expect_readmitted(s);
 }
 
-/* The same, and a copy of an older day was put back: it must not pass for what it promised since, nor be
- * found again at its next start. */
+/* Tests rule 6 with an arbiter whose state is restored from an old backup. The arbiter must not use that
+ * state, which lacks its later promises, and must not load it again at its next start. */
 static void older_state(struct stage *s)
 {
         world_arbiter_memory(s->w, ARBITER_KEPT);
@@ -233,7 +239,7 @@ static void older_state(struct stage *s)
         stage_wait_some(s, span_ms(100));
         world_arbiter_memory(s->w, ARBITER_PUT_BACK);
         if (s->seed % 2)
-                world_kill_core(s->w, 0, span_ms(20)); /* what it was told is on its disk */
+                world_kill_core(s->w, 0, span_ms(20)); /* the arbiter's reports are in the state file */
         stage_run(s, span_s(4));
         expect_nobody(s);
         expect_told(s, world_story(s->w),

@@ -1,5 +1,5 @@
-/* Plays of groups whose nodes each have a copy of the data: K1 to K8 of docs/rules.md, K7 in scenarios_replaced.c. group0 is
- * one. */
+/* Scenarios in which group0 has replicated data. They test rules K1 to K8 of docs/rules.md, except K7, which
+ * is tested in scenarios_replaced.c. */
 #include "stage_copies.h"
 
 #include <string.h>
@@ -9,7 +9,7 @@
                 .nodes = 2, .copies = 1, .arbiter = &arbiter_fence, .fence = true                            \
         }
 
-/* For how long no client hears of a write, beginning now. */
+/* Runs until the next write is acknowledged, but at most for `most`, and returns how long that took. */
 static span stalls(struct stage *s, span most)
 {
         uint32_t before = world_acknowledged(s->w, 0);
@@ -35,7 +35,8 @@ static void owner_dies(struct stage *s)
         expect_writes(s, span_ms(100));
 }
 
-/* K1: one that was away counts only once it has all. The owner dies in every phase of that. */
+/* Tests K1. A returning replica becomes synchronous only when it has all writes. Depending on the seed, the
+ * primary fails in a different phase of the join. */
 static void owner_dies_while_one_joins(struct stage *s)
 {
         world_part_engines(s->w, 0, 2, true);
@@ -54,8 +55,8 @@ static void owner_dies_while_one_joins(struct stage *s)
         expect_writes(s, span_ms(1000));
 }
 
-/* K1: a copy that joins answers, does not, and answers again, while reports and orders are under way; then
- * the owner dies. */
+/* Tests K1. A joining replica responds, falls silent and responds again, while reports and instructions are
+ * in transit. Then the primary fails. */
 static void one_joins_again_and_again(struct stage *s)
 {
         for (int i = 0; i < 8; i++) {
@@ -79,12 +80,12 @@ static void one_joins_again_and_again(struct stage *s)
         expect_settles(s, span_s(5));
 }
 
-/* K2: writes wait for a copy that does not answer as long as for a silent node, and then go on without it. */
+/* Tests K2. Writes wait for an unresponsive replica for one failure timeout, and then continue without it. */
 static void copy_falls_silent(struct stage *s)
 {
         stage_wait_some(s, span_ms(200));
         world_part_engines(s->w, 0, 2, true);
-        stage_run(s, span_ms(60)); /* what was under way */
+        stage_run(s, span_ms(60)); /* lets pending confirmations arrive */
         span stall = stalls(s, span_s(5));
         expect(s, stall.us >= span_ms(300).us && stall.us <= span_ms(800).us, "writes stalled for %.0f ms",
                (double)stall.us / 1000);
@@ -98,12 +99,13 @@ static void copy_falls_silent(struct stage *s)
         expect(s, stall.us <= span_ms(620).us, "writes stalled for %.0f ms", (double)stall.us / 1000);
 }
 
-/* K2: a request that nobody took frees nothing: the owner's engine waits on while another takes over. */
+/* Tests K2. A request to remove replicas has no effect unless a leader accepts it. The isolated primary keeps
+ * waiting for its replicas while another node takes over. */
 static void owner_is_cut_off(struct stage *s)
 {
         stage_wait_some(s, span_ms(200));
         if (s->seed % 2)
-                world_pause_supervisor(s->w, 0, span_s(3)); /* its core goes on, and its engine */
+                world_pause_supervisor(s->w, 0, span_s(3)); /* the core and the engine keep running */
         world_isolate(s->w, 0, true);
         stage_run(s, span_s(2));
         expect_holder(s, 0, 1);
@@ -113,7 +115,7 @@ static void owner_is_cut_off(struct stage *s)
         expect_current(s, 7);
 }
 
-/* K3: who has not every write is given the group by a person only. */
+/* Tests K3. Only an operator can give the group to a node that lacks acknowledged writes. */
 static void only_current_copy_is_off(struct stage *s)
 {
         char text[NOTE_TEXT];
@@ -136,7 +138,7 @@ static void only_current_copy_is_off(struct stage *s)
                strstr(text, "waiting for alpha") && strstr(text, "haven move group0") &&
                        strstr(text, "--accept-loss"),
                "said: %s", text);
-        if (s->seed % 2) { /* it comes back: nothing is lost */
+        if (s->seed % 2) { /* the primary returns, and no write is lost */
                 world_power_on(s->w, 0);
                 stage_run(s, span_s(3));
                 expect_holder(s, 0, 0);
@@ -155,11 +157,12 @@ static void only_current_copy_is_off(struct stage *s)
         expect(s, stage_current(s) & 1, "who came back does not follow");
 }
 
-/* K3: who comes back alone goes by its document of before, for this arbiter keeps none. By that its copy is
- * current, but the other went on without it. */
+/* Tests K3. The fence arbiter does not store the replicated state, so a node that returns alone has only its
+ * own outdated version. That version lists the node's data as up to date, although the peer has accepted
+ * writes since. */
 static void older_copy_comes_back_alone(struct stage *s)
 {
-        uint8_t first = s->seed % 2, last = !first; /* to go, and to come back */
+        uint8_t first = s->seed % 2, last = !first; /* the order of failing, and of returning */
 
         world_power_off(s->w, first);
         stage_run(s, span_s(8));
@@ -178,7 +181,8 @@ static void older_copy_comes_back_alone(struct stage *s)
         expect_writes(s, span_ms(100));
 }
 
-/* K3: the other went on without an election, and nothing tells who did: a person does. */
+/* Tests K3. After one node has left cleanly, its peer continues without an election. Nothing then shows which
+ * node has the newer data, so an operator must decide. */
 static void older_copy_comes_back_after_a_leave(struct stage *s)
 {
         char text[NOTE_TEXT];
@@ -205,14 +209,14 @@ static void older_copy_comes_back_after_a_leave(struct stage *s)
                strstr(text, "an operator must choose") &&
                        strstr(text, "haven move group0 alpha --accept-loss"),
                "said: %s", text);
-        stage_order(s, ORDER_ACCEPT, 0, 0, SPAN_ZERO); /* and nothing is lost */
+        stage_order(s, ORDER_ACCEPT, 0, 0, SPAN_ZERO); /* alpha has all writes, so none is lost */
         stage_run(s, span_s(8));
         expect_current(s, 3);
         expect_writes(s, span_ms(100));
 }
 
-/* K3: who cannot write its state is passed over while it lives, and its next core knows only what is on disk.
- */
+/* Tests K3. A running node that cannot write its state misses a change of the synchronous set. Its next core
+ * knows only the outdated state on disk. */
 static void missed_while_it_could_not_write(struct stage *s)
 {
         world_disk(s->w, 1, SPAN_ZERO, true);
@@ -224,12 +228,12 @@ static void missed_while_it_could_not_write(struct stage *s)
         world_power_off(s->w, 0);
         world_disk(s->w, 1, SPAN_ZERO, false);
         world_kill_core(s->w, 1, span_ms(5));
-        stage_run(s, span_s(10)); /* it has the other powered off */
+        stage_run(s, span_s(10)); /* node 1 fences its peer */
         expect(s, world_leader(s->w) == 1, "it does not lead");
         expect_holder(s, 0, NODE_NONE);
 }
 
-/* K3: who went on alone has the newest writes, also when its core was started anew. */
+/* Tests K3. A node that has continued alone has the newest writes, even after its core has restarted. */
 static void core_dies_while_alone(struct stage *s)
 {
         world_power_off(s->w, 1);
@@ -237,13 +241,13 @@ static void core_dies_while_alone(struct stage *s)
         expect_holder(s, 0, 0);
         stage_wait_some(s, span_ms(500));
         world_kill_core(s->w, 0, span_ms(5));
-        stage_run(s, span_s(5)); /* the other is powered off anew */
+        stage_run(s, span_s(5)); /* the peer is fenced again */
         expect_holder(s, 0, 0);
         expect_writes(s, span_ms(100));
 }
 
-/* K2: an arbiter that keeps no document stands in for who is off, and for nobody else: what the owner decides
- * as it is cut off lets its engine acknowledge nothing alone. */
+/* Tests K2. A fence arbiter may stand in only for a node that is off. A decision that the owner makes just as
+ * it is cut off must not let the primary acknowledge writes alone. */
 static void cut_off_as_it_asks(struct stage *s)
 {
         world_part_engines(s->w, 0, 1, true);
@@ -251,7 +255,7 @@ static void cut_off_as_it_asks(struct stage *s)
         stage_wait_some(s, span_ms(160));
         world_cut_pair(s->w, 0, 1, true);
         stage_run(s, span_ms(400));
-        world_power_off(s->w, 0); /* before it had the other powered off */
+        world_power_off(s->w, 0); /* before node 0 has fenced its peer */
         stage_run(s, span_s(8));
         world_cut_pair(s->w, 0, 1, false);
         world_part_engines(s->w, 0, 1, false);
@@ -261,7 +265,7 @@ static void cut_off_as_it_asks(struct stage *s)
         expect_writes(s, span_ms(1000));
 }
 
-/* K3: there is nothing to accept while a current copy serves. */
+/* Tests K3. `--accept-loss` has no effect while the group runs on up-to-date data. */
 static void loss_is_not_accepted_without_need(struct stage *s)
 {
         stage_order(s, ORDER_ACCEPT, 0, 2, SPAN_ZERO);
@@ -270,7 +274,7 @@ static void loss_is_not_accepted_without_need(struct stage *s)
         expect_current(s, 7);
 }
 
-/* K4: the first writes after a takeover have copies, too. */
+/* Tests K4. The first writes after a failover are replicated too. */
 static void successor_dies_at_once(struct stage *s)
 {
         world_power_off(s->w, 0);
@@ -284,7 +288,7 @@ static void successor_dies_at_once(struct stage *s)
         expect_writes(s, span_ms(100));
 }
 
-/* K5: what an engine has left is over. Another copy goes on, and nobody is to blame. */
+/* Tests K5. A crash of the primary ends its epoch. A replica takes over, and no failure is recorded. */
 static void engine_crashes(struct stage *s)
 {
         struct epoch was = world_epoch(s->w, 0, 0);
@@ -304,7 +308,8 @@ static void engine_crashes(struct stage *s)
         expect_current(s, 7);
 }
 
-/* K5: where no other copy is current it goes on in its place, after a pause if that repeats. */
+/* Tests K5. If no other node is up to date, the primary restarts on the same node. Repeated crashes delay the
+ * restart. */
 static void engine_crashes_alone(struct stage *s)
 {
         for (uint8_t i = 1; i < 3; i++)
@@ -322,7 +327,8 @@ static void engine_crashes_alone(struct stage *s)
         expect_writes(s, span_ms(100));
 }
 
-/* K6: the owner's core dies while it asks, again and again; then the owner. */
+/* Tests K6. The owner's core is killed repeatedly while it requests changes of the synchronous set. Then the
+ * owner fails. */
 static void core_dies_while_it_asks(struct stage *s)
 {
         for (int i = 0; i < 6; i++) {
@@ -337,7 +343,8 @@ static void core_dies_while_it_asks(struct stage *s)
         expect_writes(s, span_ms(1500));
 }
 
-/* K8: the owner's engine wrote on while it was cut off. Nobody was told that this is kept. */
+/* Tests K8. The primary keeps writing while it is cut off. These writes were never acknowledged, and are
+ * discarded when it becomes a replica. */
 static void takes_back_what_only_it_has(struct stage *s)
 {
         world_isolate(s->w, 0, true);
@@ -350,7 +357,8 @@ static void takes_back_what_only_it_has(struct stage *s)
         expect_writes(s, span_ms(100));
 }
 
-/* A follower forgets whom it followed: what it has confirmed must not be taken back. */
+/* Tests a replica that loses power before it has saved the failover, and so forgets its new primary. The
+ * replica must not roll back writes that it has confirmed. */
 static void follower_forgets_the_takeover(struct stage *s)
 {
         world_disk(s->w, 2, span_ms(300), false);
@@ -371,8 +379,9 @@ static void follower_forgets_the_takeover(struct stage *s)
         expect_writes(s, span_s(2));
 }
 
-/* K8: by its own document, which was put back from a copy, the former owner has the group still; and that one's
- * engine writes on without its core. What was confirmed to another since is not taken back for it. */
+/* Tests K8. A replica's state file is restored from a backup that still names the former owner, whose engine
+ * keeps writing without a core. The replica must not switch back to that engine and roll back the writes that
+ * it has confirmed to the new primary. */
 static void restored_beside_a_former_owner(struct stage *s)
 {
         world_keep_state(s->w, 2);
@@ -402,8 +411,8 @@ static void expect_both_databases(struct stage *s, uint64_t current)
         }
 }
 
-/* Each of a pair leads one database and follows in the other, so that both machines are of use. One loses its
- * power, and comes back; then both do. */
+/* Tests two databases on two nodes, where each node has one primary and one replica. One node loses power and
+ * returns, and then both do. */
 static void roles_are_crossed(struct stage *s)
 {
         uint8_t dies = s->seed % 2, lives = !dies;
@@ -417,7 +426,7 @@ static void roles_are_crossed(struct stage *s)
         world_power_on(s->w, dies);
         stage_run(s, span_s(20));
         expect_holder(s, 0, 0);                 /* failback */
-        expect_holder(s, 1, dies == 1 ? 0 : 1); /* none */
+        expect_holder(s, 1, dies == 1 ? 0 : 1); /* no failback */
         expect_both_databases(s, 3);
         world_power_off(s->w, 0);
         world_power_off(s->w, 1);
@@ -446,7 +455,8 @@ static void moved_and_back(struct stage *s)
         expect_writes(s, span_ms(200));
 }
 
-/* Rule 16: the target's replica does not catch up. The primary serves throughout, and no group moves later. */
+/* Tests rule 16. The target's replica does not catch up. The primary serves throughout, and no group moves
+ * later. */
 static void target_declines(struct stage *s)
 {
         world_backlog(s->w, 1, 0, true);
@@ -466,7 +476,8 @@ static void target_declines(struct stage *s)
         expect_writes(s, span_ms(100));
 }
 
-/* Its address is there until it has let go of the group: clients would write to an engine that follows. */
+/* Checks that a former primary becomes a replica only after its node has released the group (K8). Until then
+ * the node has the address, so clients would write to a replica. */
 static void former_owner_lets_go_first(struct stage *s)
 {
         const struct cluster *brain = world_brain(s->w, 0);
@@ -484,7 +495,8 @@ static void former_owner_lets_go_first(struct stage *s)
         expect(s, cluster_copies(brain, 0).follow == 1, "it does not follow the new owner");
 }
 
-/* Who comes back with the first release does not know of copies: it is told so, and the others go on. */
+/* Tests a node that returns with the first release, which does not support replicated data. The node reports
+ * the problem, and the other nodes continue. */
 static void earlier_release_comes_back(struct stage *s)
 {
         world_power_off(s->w, 2);
@@ -501,8 +513,9 @@ static void earlier_release_comes_back(struct stage *s)
         expect(s, world_holder(s->w, 0) != 2, "it took what it does not know");
 }
 
-/* A cluster of the first release is upgraded node by node, and the first that can read it has a file with a
- * database. Nothing of it runs before all can; whatever ran before goes on. */
+/* Tests a rolling upgrade from the first release, where each upgraded node has a configuration with a
+ * database. The database must not start before all nodes are upgraded, and the other group must keep
+ * running. */
 static void upgraded_node_by_node(struct stage *s)
 {
         char text[NOTE_TEXT];

@@ -1,5 +1,5 @@
-/* The settings `restart-with`, `instances`, `on-failure` and `on-stop-failure`. At first, group0 runs on alpha and group1 on
- * beta. */
+/* Scenarios for the settings `restart-with`, `instances`, `on-failure` and `on-stop-failure`. Initially,
+ * group0 runs on alpha and group1 on beta. */
 #include "stage.h"
 
 #include "world_arbiter.h"
@@ -39,7 +39,7 @@ static void provider_fails_over(struct stage *s)
         expect_restarted_once(s);
 }
 
-/* The restart is over before beta receives another heartbeat from alpha. */
+/* Tests a restart of group0 that is over before beta receives another heartbeat from alpha. */
 static void provider_restarts_unheard(struct stage *s)
 {
         stage_wait_some(s, span_ms(100));
@@ -169,7 +169,7 @@ static void expect_fenced(struct stage *s, uint8_t node)
         expect(s, world_holder(s->w, 0) != NODE_NONE, "group0 did not fail over");
 }
 
-/* The seed decides whether the node is the leader. */
+/* Tests `on-failure = fence`. The seed decides whether the failing node is the leader. */
 static void failure_fences(struct stage *s)
 {
         uint8_t node = (uint8_t)(s->seed % 2);

@@ -1,5 +1,5 @@
-/* Two nodes and a disk: the vote that they act out themselves. What a moment decides is arranged here, for
- * chance meets it once in thousands of schedules. */
+/* Scenarios with two nodes and an arbiter disk, for which the nodes themselves run the voting protocol. They
+ * arrange races that occur only once in thousands of random schedules. */
 #include "stage.h"
 
 #include "world_arbiter.h"
@@ -13,7 +13,8 @@ static void nobody_twice(struct stage *s)
                 expect(s, world_both_held(s->w, g).us == 0, "two held group%u", g);
 }
 
-/* Runs until the node writes a record of that kind, at most `most`. */
+/* Runs until the node begins to write a record of this type, but at most for `most`. Returns false on
+ * timeout. */
 static bool run_to_write(struct stage *s, uint8_t node, enum disk_kind kind, span most)
 {
         for (int64_t t = 0; t < most.us; t += STEP.us) {
@@ -38,7 +39,7 @@ static void heal_and_settle(struct stage *s)
         nobody_twice(s);
 }
 
-/* The nodes hear nothing of each other, for long enough that one leads by the disk: which. */
+/* Partitions the nodes until one of them is the leader with the disk's vote, and returns that node. */
 static uint8_t split_by_the_disk(struct stage *s)
 {
         stage_wait_some(s, span_ms(100));
@@ -49,9 +50,9 @@ static uint8_t split_by_the_disk(struct stage *s)
         return leader;
 }
 
-/* The leader's renewal is slow, so slow that the other looks, sees nothing new and writes its ballot; and
- * it lands, and is read back, in that moment. The lease it gives is good: the candidate's wait begins anew.
- */
+/* Delays the leader's renewal until the other node has read the disk, found no change and begun to write its
+ * ballot. At that moment the renewal reaches the disk and is read back. The renewed lease is valid, so the
+ * candidate must restart its wait. */
 static void renewal_between_look_and_ballot(struct stage *s)
 {
         uint8_t leader = split_by_the_disk(s);
@@ -61,7 +62,7 @@ static void renewal_between_look_and_ballot(struct stage *s)
         expect(s, run_to_write(s, leader, DISK_RENEWAL, span_s(1)), "the leader does not renew");
         world_disk_hold(s->w, leader, true);
         world_disk_hold(s->w, !leader, true);
-        if (!world_disk_writing(s->w, leader)) /* it landed just now: the next one */
+        if (!world_disk_writing(s->w, leader)) /* the write has just completed, so wait for the next */
                 run_to_write(s, leader, DISK_RENEWAL, span_s(1));
         bool met = run_to_write(s, !leader, DISK_BALLOT, span_s(1));
         expect(s, met, "the other does not write a ballot");
@@ -69,13 +70,13 @@ static void renewal_between_look_and_ballot(struct stage *s)
                 world_disk_arrive(s->w, leader);
         world_disk_hold(s->w, leader, false);
         world_disk_hold(s->w, !leader, false);
-        world_arbiter_cut(s->w, leader, true); /* and that was its last one */
+        world_arbiter_cut(s->w, leader, true); /* prevents any further renewal */
         stage_run(s, span_s(2));
         nobody_twice(s);
         heal_and_settle(s);
 }
 
-/* Each lands before either has read: neither wins. */
+/* Lets both ballots reach the disk before either node reads it, so that neither wins. */
 static void neither_ballot_wins(struct stage *s)
 {
         for (uint8_t i = 0; i < 2; i++)
@@ -85,8 +86,9 @@ static void neither_ballot_wins(struct stage *s)
         heal_and_settle(s);
 }
 
-/* The first has won when the other's lands. As long as they hear each other that matters to nobody. But no renewal of
- * that term is good any more: the leader has to stand again before it needs one. */
+/* Lets the second ballot reach the disk after the first one has won. This is harmless while the nodes are
+ * connected, but the disk accepts no more renewals in that term. The leader must therefore hold a new
+ * election before it needs the disk. */
 static void first_ballot_wins(struct stage *s)
 {
         world_disk_hold(s->w, 0, false);
@@ -104,7 +106,7 @@ static void first_ballot_wins(struct stage *s)
         expect_unheld_at_most(s, 0, SPAN_ZERO);
 }
 
-/* Both start, hear nothing of each other and write a ballot of one term. */
+/* Starts both nodes in a partition, so that both write a ballot for the same term. */
 static void two_ballots_of_one_term(struct stage *s)
 {
         for (uint8_t i = 0; i < 2; i++)
@@ -123,8 +125,8 @@ static void two_ballots_of_one_term(struct stage *s)
                 first_ballot_wins(s);
 }
 
-/* Rule 21: a renewal counts from before its write. It lands, and the other waits from when it sees that; its
- * writer hears of it much later, and never again. */
+/* Tests rule 21: a renewed lease starts before the write. The renewal reaches the disk, and the other node's
+ * wait begins when it sees the renewal. The leader gets the result much later, and then loses the disk. */
 static void renewal_comes_back_late(struct stage *s)
 {
         uint8_t leader = split_by_the_disk(s);
@@ -132,7 +134,7 @@ static void renewal_comes_back_late(struct stage *s)
                 return;
         stage_wait_some(s, span_ms(100));
         world_disk_slow(s->w, leader, span_ms(80));
-        while (world_disk_writing(s->w, leader)) /* begun before */
+        while (world_disk_writing(s->w, leader)) /* let an earlier write finish */
                 world_run(s->w, STEP);
         expect(s, run_to_write(s, leader, DISK_RENEWAL, span_s(1)), "the leader does not renew");
         const struct cluster_promise *promise = cluster_promise(world_brain(s->w, leader));
@@ -147,9 +149,9 @@ static void renewal_comes_back_late(struct stage *s)
         heal_and_settle(s);
 }
 
-/* Rule 21: whatever has changed on the disk restarts D. The other does not reach it for a while: renewals
- * come, and a ballot over them, of the leader's next core. All that is to be seen then is the ballot; the
- * lease of the last renewal goes on. */
+/* Tests rule 21: any change on the disk restarts the wait. While the follower cannot reach the disk, the
+ * leader writes renewals, and its next core overwrites them with a ballot. The follower then sees only the
+ * ballot, but the lease from the last renewal is still valid. */
 static void ballot_over_unseen_renewals(struct stage *s)
 {
         uint8_t leader = split_by_the_disk(s);
@@ -170,8 +172,8 @@ static void ballot_over_unseen_renewals(struct stage *s)
         heal_and_settle(s);
 }
 
-/* The core dies with its ballot on the way; the next one must not write before that has
- * landed, or it would lie over what it wrote. */
+/* Kills the core while one of its writes is pending. The next core must not write until that write has
+ * completed, because the old write could otherwise overwrite the new one. */
 static void late_old_write(struct stage *s)
 {
         uint8_t leader = split_by_the_disk(s);
@@ -206,14 +208,14 @@ static void leader_killed_in_a_split(struct stage *s)
         nobody_twice(s);
 }
 
-/* D_disk is six times the nodes' D. Paths to the disk fail over in the midst of a split: its leader goes on
- * under the lease that it has. */
+/* Tests a disk whose failure timeout is six times that of the nodes. The storage paths fail over during a
+ * partition, and the leader continues under its existing lease. */
 static void slow_disk_in_a_split(struct stage *s)
 {
         uint8_t leader = split_by_the_disk(s);
         if (leader == NODE_NONE)
                 return;
-        world_run(s->w, span_s(2)); /* what the other had is taken over */
+        world_run(s->w, span_s(2)); /* the leader takes over the other node's group */
         world_reset_figures(s->w);
         for (int i = 0; i < 4; i++) {
                 world_arbiter_cut(s->w, leader, true);
@@ -230,8 +232,8 @@ static void slow_disk_in_a_split(struct stage *s)
         heal_and_settle(s);
 }
 
-/* Each operation takes most of a second from the beginning on: the other's death is survived by who lives,
- * after two or three of them. */
+/* Tests a disk on which every operation takes most of a second. When one node fails, the survivor takes over
+ * after two or three operations. */
 static void slow_disk_elects(struct stage *s)
 {
         uint8_t dead = (uint8_t)(s->seed % 2);
@@ -253,7 +255,8 @@ static void slow_disk_elects(struct stage *s)
                 expect_unheld_at_most(s, g, SPAN_ZERO);
 }
 
-/* The leader by the disk renews, and never again; the other waits as long as that promise binds. */
+/* Cuts the leader off from the disk during a partition. The other node must wait for the disk's longer
+ * failure timeout. */
 static void long_promise_is_waited_for(struct stage *s)
 {
         uint8_t leader = split_by_the_disk(s);
@@ -268,22 +271,22 @@ static void long_promise_is_waited_for(struct stage *s)
         heal_and_settle(s);
 }
 
-/* A leader by the disk votes for the other: its core was killed, and what the core before it had of the disk
- * is longer than what its vote vouches for. Then they are apart again. */
+/* Tests a leader that depends on the disk, and then votes for its peer after a restart of its core. The
+ * disk's promise to the previous core lasts longer than the wait that this vote imposes. The nodes are then
+ * partitioned again. */
 static void long_lease_then_a_vote(struct stage *s)
 {
-        world_arbiter_cut(s->w, 0,
-                          true); /* of two candidates who hear each other, the first node is preferred */
+        world_arbiter_cut(s->w, 0, true); /* otherwise node 0 would win the election */
         uint8_t leader = split_by_the_disk(s);
         expect(s, leader == 1, "beta does not lead by the disk");
         stage_run(s, span_s(5));
         expect_holder(s, 0, 1);
-        world_arbiter_cut(s->w, 0, false); /* now it knows the term, and that a leader is near */
+        world_arbiter_cut(s->w, 0, false); /* node 0 learns the term, and that there is a leader */
         stage_run(s, span_s(1));
         stage_wait_some(s, span_ms(300));
         world_arbiter_cut(s->w, 1, true);
         world_delay(s->w, 1, 0,
-                    span_ms(30)); /* so that the new core hears who asks for its vote before it can ask */
+                    span_ms(30)); /* so the new core gets a vote request before it can send its own */
         world_kill_core(s->w, 1, span_ms(20));
         world_isolate(s->w, 0, false);
         for (int64_t t = 0; t < span_s(3).us && world_leader(s->w) != 0; t += STEP.us)

@@ -1,6 +1,6 @@
-/* Plays of votes, commits and documents: each for a rule whose removal no random schedule has found
- * (tests/rules/README.md). What they have in common: somebody acts by a document that others have overtaken,
- * or were never told. */
+/* Scenarios for votes, commits and the replicated state. Each tests a rule whose removal no random schedule
+ * has detected (tests/rules/README.md). In all of them, a node acts on a version of the replicated state that
+ * is outdated or that other nodes never received. */
 #include "stage.h"
 
 static const struct cluster_promise *promise_of(const struct stage *s, uint8_t node)
@@ -18,15 +18,16 @@ static struct version document_of(const struct stage *s, uint8_t node)
         return brain ? cluster_document(brain)->version : (struct version){0};
 }
 
-/* The leader, 0, takes group1 from 1 while another has been elected that renews 1's lease. The taking is not
- * committed; who is elected next finds it in its document. Rules 1 and 10. */
+/* Sets up a test of rules 1 and 10. The leader, node 0, reassigns group1 away from node 1, although another
+ * leader has been elected and is renewing node 1's lease. The reassignment is not committed, but the next
+ * leader finds it in its replicated state. */
 static void taken_but_not_committed(struct stage *s)
 {
         instant lease = promise_of(s, 0)->lease_end;
 
         expect(s, world_leader(s->w) == 0, "node 0 does not lead");
         for (int i = 0; i < 200 && promise_of(s, 0)->lease_end.us == lease.us; i++)
-                stage_run(s, span_ms(1)); /* the beat was just answered */
+                stage_run(s, span_ms(1)); /* wait until a heartbeat has just been acknowledged */
         for (uint8_t i = 1; i < 3; i++) {
                 world_cut_pair(s->w, 0, i, true);
                 world_cut_pair(s->w, 3, i, true);
@@ -41,7 +42,7 @@ static void taken_but_not_committed(struct stage *s)
         for (int i = 0; i < 400 && version_equal(document_of(s, 0), before); i++)
                 stage_run(s, span_ms(1));
         stage_run(s, span_ms(10));
-        /* 4 forgets the document that it was not given time to save, not what it voted for */
+        /* Node 4 loses the version that it had no time to save, but remembers its vote. */
         world_power_off(s->w, 4);
         world_disk(s->w, 4, SPAN_ZERO, false);
         world_isolate(s->w, 4, true);
@@ -60,9 +61,9 @@ static void taken_but_not_committed_is_inherited(struct stage *s)
         expect_settles(s, span_s(5));
 }
 
-/* A leader moves group1 to itself, and its owner falls silent before it has let go. The leader waits for that
- * one no more as the last act of its lease, when another has been elected early who renews the owner's.
- * Rule 11. */
+/* Tests rule 11. The leader moves group1 to itself, and loses contact with the owner before the owner has
+ * released the group. At the very end of its lease, the leader stops waiting for the owner. By then another
+ * leader has been elected, and is renewing the owner's lease. */
 static void move_from_the_silent_is_not_committed(struct stage *s)
 {
         expect(s, world_leader(s->w) == 0, "node 0 does not lead");
@@ -78,14 +79,15 @@ static void move_from_the_silent_is_not_committed(struct stage *s)
         expect(s, world_both_held(s->w, 1).us == 0, "two held group1");
 }
 
-/* Group1 is given to node 1, which has the document but no lease to start it by; it is cut off, so the group
- * is taken from it. Then a grant reaches it, and the newer document is lost once. Rule 10. */
+/* Tests rule 10. Node 1 receives the assignment of group1, but has no lease to start it. The node is then cut
+ * off, and the group is reassigned. A lease grant then reaches the node, but the message with the newer
+ * replicated state is lost. */
 static void grant_without_its_document(struct stage *s)
 {
         expect(s, world_leader(s->w) == 0, "node 0 does not lead");
         stage_order(s, ORDER_STOP, 1, NODE_NONE, SPAN_ZERO);
         stage_wait_some(s, span_s(1));
-        world_delay(s->w, 0, 1, span_ms(450)); /* proof enough, but each lease is over when it comes */
+        world_delay(s->w, 0, 1, span_ms(450)); /* the leader is heard, but each lease expires in transit */
         stage_run(s, span_s(1));
         stage_order(s, ORDER_START, 1, NODE_NONE, SPAN_ZERO);
         stage_run(s, span_ms(1500));
@@ -98,7 +100,7 @@ static void grant_without_its_document(struct stage *s)
         for (int i = 0; i < 700 && version_equal(document_of(s, 0), before); i++)
                 stage_run(s, span_ms(1));
         stage_cut_way(s, 0, 1, false);
-        world_unfit(s->w, 0, 1, true); /* says something to all at once */
+        world_unfit(s->w, 0, 1, true); /* triggers an immediate message to all nodes */
         stage_run(s, span_ms(1));
         stage_cut_way(s, 0, 1, true);
         stage_cut_way(s, 1, 0, false);
@@ -115,7 +117,8 @@ static void grant_without_its_document(struct stage *s)
         expect_settles(s, span_s(5));
 }
 
-/* Rule 10: who still holds what was taken lets go when it reads that, not when that is committed. */
+/* Tests rule 10. A node releases a reassigned group as soon as it receives the reassignment, without waiting
+ * for the commit. */
 static void taken_and_told_before_it_is_committed(struct stage *s)
 {
         int waited = 0;
@@ -133,9 +136,9 @@ static void taken_and_told_before_it_is_committed(struct stage *s)
         expect_settles(s, span_s(5));
 }
 
-/* Rule 1: a candidate's own vote is on disk before it counts. 2 leads by it, its disk stands still, and its
- * next core knows nothing of that term: whoever is elected in it now makes documents that are older than 2's.
- */
+/* Tests rule 1: a candidate's own vote counts only once it is on disk. Without the rule, node 2 becomes the
+ * leader while its disk hangs, and has forgotten that term after a reboot. A second leader of the same term
+ * would then create versions that are older than those of node 2. */
 static void own_vote_is_forgotten(struct stage *s)
 {
         expect(s, world_leader(s->w) == 0, "node 0 does not lead");
@@ -147,7 +150,7 @@ static void own_vote_is_forgotten(struct stage *s)
         stage_run(s, span_ms(1200));
         world_cut_pair(s->w, 1, 2, true);
         world_disk(s->w, 2, SPAN_ZERO, false);
-        world_power_off(s->w, 2); /* with its ledger, which has the term as well */
+        world_power_off(s->w, 2); /* also erases the term in shared memory */
         world_power_on(s->w, 2);
         world_cut_pair(s->w, 0, 2, false);
         stage_run(s, span_s(2));
@@ -157,11 +160,12 @@ static void own_vote_is_forgotten(struct stage *s)
         world_isolate(s->w, 0, true);
         world_cut_pair(s->w, 1, 2, false);
         stage_run(s, span_s(3));
-        expect_holder(s, 1, NODE_NONE); /* stopped, as was ordered and committed */
+        expect_holder(s, 1, NODE_NONE); /* the committed stop command is still in effect */
 }
 
-/* Rule 1: one vote in a term. 1 and 2 do not hear each other, 3 and 4 hear both, and what they answer is so
- * slow that both candidates ask for the same term before either leads. */
+/* Tests rule 1: a node votes only once per term. Nodes 1 and 2 cannot reach each other, but both reach nodes
+ * 3 and 4. The replies are so slow that both candidates request votes for the same term before either
+ * wins. */
 static void two_ask_for_one_term(struct stage *s)
 {
         expect(s, world_leader(s->w) == 0, "node 0 does not lead");
@@ -179,7 +183,7 @@ static void two_ask_for_one_term(struct stage *s)
         expect_settles(s, span_s(5));
 }
 
-/* Rule 11: what the leader has not on disk is no part of a quorum. */
+/* Tests rule 11. The leader counts toward the quorum for a version only once it has that version on disk. */
 static void leader_forgets_what_it_decided(struct stage *s)
 {
         expect(s, world_leader(s->w) == 0, "node 0 does not lead");
@@ -199,7 +203,7 @@ static void leader_forgets_what_it_decided(struct stage *s)
         stage_run(s, span_s(3));
 }
 
-/* Rule 11: the new owner hears nothing of the old one, which goes on. */
+/* Tests rule 11. The new owner cannot reach the old owner, so the old owner keeps running the group. */
 static void new_owner_does_not_hear_the_old(struct stage *s)
 {
         world_cut_pair(s->w, 1, 2, true);
@@ -212,15 +216,15 @@ static void new_owner_does_not_hear_the_old(struct stage *s)
         expect_holder(s, 1, 2);
 }
 
-/* Rule 11: healed after a split, the newer document gives it to one, and the other, put aside in it, is still
- * stopping it. */
+/* Tests rule 11. After a partition, the newer replicated state assigns the group to one node. The other node,
+ * which that state puts in standby, is still stopping the group. */
 static void split_heals_while_one_stops(struct stage *s)
 {
         world_refuse_probe(s->w, true);
         stage_wait_some(s, span_ms(100));
         world_isolate(s->w, 0, true);
         stage_run(s, span_ms(1500));
-        expect_holder(s, 0, 0); /* the other took it on paper only */
+        expect_holder(s, 0, 0); /* node 1 assigned the group to itself, but did not start it */
         world_order(s->w, 1, (struct order){.kind = ORDER_STANDBY, .id = 1, .node = 0});
         world_trouble(s->w, 0, (struct trouble){.stop_more = span_s(8)});
         stage_run(s, span_ms(100));
@@ -233,8 +237,9 @@ static void split_heals_while_one_stops(struct stage *s)
         expect_holder(s, 0, 1);
 }
 
-/* Rule 6: 1 elects a leader, 2, loses its state, and the one from before, 0, would take it in for the want of
- * its vote: what it had helped to decide would not be known to any quorum. */
+/* Tests rule 6. Node 1 elects node 2 as the leader, and then loses its state. The previous leader, node 0,
+ * needs node 1 for a quorum, and must not readmit it. Otherwise a quorum could form that knows nothing of the
+ * decisions that node 1 took part in. */
 static void readmitted_by_the_leader_from_before(struct stage *s)
 {
         expect(s, world_leader(s->w) == 0, "node 0 does not lead");
@@ -260,9 +265,10 @@ static void readmitted_by_the_leader_from_before(struct stage *s)
         expect_settles(s, span_s(8));
 }
 
-/* Rule 6: 1 is back with an old copy of its state. 2, whose core is new, knows of 1's boots by the document
- * alone. In the next term 1 has voted for 0 already. `older`: the copy is of an earlier term too, so that 2
- * asks for its vote before it hands over the document. */
+/* Tests rule 6. Node 1 returns with a state file from a backup, although it has already voted for node 0 in
+ * the next term. Node 2 has a new core, and knows node 1's boot count only from the replicated state. With
+ * `older`, the backup is also from an earlier term, so that node 2 requests the vote before it sends the
+ * replicated state. */
 static void votes_with_an_old_copy(struct stage *s, bool older)
 {
         expect(s, world_leader(s->w) == 0, "node 0 does not lead");
@@ -281,7 +287,7 @@ static void votes_with_an_old_copy(struct stage *s, bool older)
         world_isolate(s->w, 2, true);
         world_kill_core(s->w, 2, span_ms(20));
         stage_wait_some(s, span_ms(300));
-        world_kill_core(s->w, 0, span_ms(20)); /* elected again, by 1 */
+        world_kill_core(s->w, 0, span_ms(20)); /* node 1 elects node 0 again */
         stage_run(s, span_s(1));
         world_power_off(s->w, 1);
         world_restore_state(s->w, 1);

@@ -1,11 +1,12 @@
-/* Two nodes and a key in etcd, which has no clock and judges nothing: what comes late, and what was written
- * by then. What every strong arbiter promises is in scenarios_arbiter.c. */
+/* Scenarios with two nodes and etcd as the arbiter. etcd has no clock and makes no decisions, so these
+ * scenarios test delayed replies and concurrent writes. scenarios_arbiter.c tests the promises that all
+ * strong arbiters share. */
 #include "stage.h"
 
 #include "world_arbiter.h"
 #include "world_etcd.h"
 
-/* Runs until the node's lease is renewed. */
+/* Runs until the node's lease is renewed. Returns false if that takes more than 500 ms. */
 static bool run_to_renewal(struct stage *s, uint8_t node)
 {
         const struct cluster_promise *promise = cluster_promise(world_brain(s->w, node));
@@ -16,20 +17,20 @@ static bool run_to_renewal(struct stage *s, uint8_t node)
         return promise->lease_end.us != before.us;
 }
 
-/* Rule 24: a lease counts from before the request. What the leader asks takes so long that little of it is
- * left when the answer is there, and then it reaches the store no more. */
+/* Tests rule 24: a lease starts before the request is sent. The leader's request takes so long that little of
+ * the lease remains when the reply arrives. The leader then loses its connection to etcd. */
 static void answers_near_the_end(struct stage *s)
 {
         world_isolate(s->w, 0, true);
         stage_run(s, span_ms(1500));
-        stage_wait_some(s, span_ms(600)); /* by when the other asks, in vain, for votes */
+        stage_wait_some(s, span_ms(600)); /* by now the other node is requesting votes in vain */
         uint8_t leader = world_leader(s->w);
         expect(s, leader != NODE_NONE, "nobody leads by etcd");
         if (leader == NODE_NONE)
                 return;
         expect(s, run_to_renewal(s, leader), "nothing renews its lease");
         etcd_late(s->w, leader, SPAN_ZERO, span_ms(160));
-        (void)run_to_renewal(s, leader); /* or the other was quicker */
+        (void)run_to_renewal(s, leader); /* fails if the other node was faster */
         world_arbiter_cut(s->w, leader, true);
         stage_run(s, span_s(3));
         for (uint8_t g = 0; g < 2; g++) {
@@ -38,8 +39,8 @@ static void answers_near_the_end(struct stage *s)
         }
 }
 
-/* Rule 24: both start, hear nothing of each other, and find the key as it was. The second to write finds it
- * written: it reads again, and there is the other's vote. */
+/* Tests rule 24. Both nodes start in a partition, and read the same value of the key. The second node's
+ * compare-and-swap fails, so the node reads again and finds the vote for its peer. */
 static void both_write(struct stage *s)
 {
         for (uint8_t i = 0; i < 2; i++)
@@ -55,8 +56,8 @@ static void both_write(struct stage *s)
         expect_holder(s, 1, side);
 }
 
-/* A backup of the store is put back, and what is written to it then brings the key to the very revision and
- * the very number of renewals that the follower saw before: yet the renewal is another, and of now. */
+/* Restores a backup of etcd. Later writes bring the key to exactly the revision and the number of renewals
+ * that the follower has seen before. The follower must still recognize the renewal as a new one. */
 static void backup_catches_up(struct stage *s)
 {
         uint8_t leader, other;
@@ -73,7 +74,7 @@ static void backup_catches_up(struct stage *s)
         expect(s, run_to_renewal(s, leader), "nothing renews its lease");
         world_arbiter_cut(s->w, leader, true);
         world_cut_pair(s->w, 0, 1, false);
-        stage_run(s, span_s(5)); /* in peace the other looks at it now and then */
+        stage_run(s, span_s(5)); /* in normal operation, the follower reads the key occasionally */
         world_arbiter_cut(s->w, leader, false);
         stage_run(s, span_s(2));
         expect(s, world_leader(s->w) == leader, "another leads");
@@ -83,7 +84,7 @@ static void backup_catches_up(struct stage *s)
         int64_t revision = etcd_revision(s->w);
         for (int64_t us = 0; us < 300000 && etcd_revision(s->w) == revision; us += 200)
                 stage_run(s, span_us(200));
-        stage_run(s, span_ms(3)); /* so that it hears of it */
+        stage_run(s, span_ms(3)); /* lets the reply reach the leader */
         world_arbiter_cut(s->w, leader, true);
         stage_run(s, span_s(3));
         for (uint8_t g = 0; g < 2; g++) {
@@ -92,8 +93,9 @@ static void backup_catches_up(struct stage *s)
         }
 }
 
-/* Rule 24: one side leads for so long that it renews without writing. The other sees a key that does not
- * change, and wakes it before it asks for a vote. When it is gone indeed, that wins the vote. */
+/* Tests rule 24. One node is the leader for so long that it renews its lease without writing. The other node
+ * sees an unchanged key, and must change the key before it requests a vote. That request succeeds only when
+ * the leader has really lost etcd. */
 static void renews_quietly(struct stage *s)
 {
         world_isolate(s->w, 0, true);

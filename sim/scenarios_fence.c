@@ -1,4 +1,5 @@
-/* Plays about data that must not be twice: what frees it after a silent death (rules.md rules 14, 15). */
+/* Scenarios for groups with exclusive data. They test which proofs allow a failover after the owner has
+ * stopped responding (docs/rules.md, rules 14 and 15). */
 #include "stage.h"
 
 #include "world_arbiter.h"
@@ -16,7 +17,8 @@ static void expect_blocked(struct stage *s, uint8_t by)
         expect(s, a->debt_count == 1 && a->debt[0].node == 0, "node 0 owes nothing");
 }
 
-/* Dead or frozen, nobody can tell: the data waits. */
+/* Checks that the group stays blocked, because the cluster cannot tell whether the owner has failed or
+ * hangs. */
 static void silent_death_blocks(struct stage *s)
 {
         stage_wait_some(s, span_ms(200));
@@ -41,7 +43,7 @@ static void confirmed_by_hand(struct stage *s)
         expect(s, world_holder(s->w, 0) != 0, "a dead node holds it");
 }
 
-/* Who is heard is not off, whatever a person says. */
+/* Checks that `haven confirm-off` has no effect on a node that still sends heartbeats. */
 static void confirmed_but_alive(struct stage *s)
 {
         stage_order(s, ORDER_CONFIRM_OFF, 0, 0, SPAN_ZERO);
@@ -65,10 +67,10 @@ static void fenced(struct stage *s)
         expect(s, cluster_fence(world_brain(s->w, 1), 0) == FENCE_NONE, "back, and still taken for off");
 }
 
-/* A node that dies again and again is not switched off and on for ever. */
+/* Checks that a node that fails repeatedly is not fenced indefinitely. */
 static void fence_limit(struct stage *s)
 {
-        /* either of the two others may lead, and each counts for itself */
+        /* Either of the other two nodes may be the leader, and each counts its own fencing attempts. */
         for (int i = 0; i < 8 && !s->failure[0]; i++) {
                 world_pause_machine(s->w, 0, span_s(100));
                 stage_run(s, span_s(4));
@@ -84,7 +86,7 @@ static void fence_limit(struct stage *s)
         expect(s, !world_up(s->w, 0), "an operator's order is not obeyed");
 }
 
-/* The leader resigns, and its successor powers it off. */
+/* Tests a command to fence the leader. The leader resigns, and its successor powers it off. */
 static void leader_fenced_by_command(struct stage *s)
 {
         uint8_t leader = world_leader(s->w), other = leader == 0 ? 1 : 0;
@@ -102,7 +104,7 @@ static void leader_fenced_by_command(struct stage *s)
         expect_settles(s, span_s(5));
 }
 
-/* The watchdog resets the frozen owner; elsewhere it starts when that is certain, and not before. */
+/* Checks that the group of a hung owner fails over only when the watchdog has certainly reset that owner. */
 static void watchdog_resets(struct stage *s)
 {
         stage_wait_some(s, span_ms(200));
@@ -129,10 +131,11 @@ static void watchdog_of_a_havend_without_the_group(struct stage *s)
         expect_settles(s, span_s(10));
 }
 
-/* Two nodes, no third vote: after a split the one that holds the data powers the other off. */
+/* Tests a partition of two nodes with a weak arbiter. The node that holds the data must win the fence
+ * race. */
 static void split_pair_with_data(struct stage *s)
 {
-        stage_order(s, ORDER_MOVE, 1, 0, SPAN_ZERO); /* all of it on node 0 */
+        stage_order(s, ORDER_MOVE, 1, 0, SPAN_ZERO); /* both groups run on node 0 */
         stage_run(s, span_s(2));
         world_cut_pair(s->w, 0, 1, true);
         stage_run(s, span_s(4));
@@ -143,7 +146,8 @@ static void split_pair_with_data(struct stage *s)
         expect_settles(s, span_s(5));
 }
 
-/* Who holds no data waits before it powers off who does; but not for longer than it takes to be second. */
+/* Checks the delay before a node without data fences the node that has the data. The delay must be only as
+ * long as is needed to lose a fence race. */
 static void pair_loses_the_holder(struct stage *s)
 {
         uint8_t holder = s->seed % 2;
@@ -154,12 +158,13 @@ static void pair_loses_the_holder(struct stage *s)
         stage_wait_some(s, span_ms(100));
         world_pause_machine(s->w, holder, span_s(100));
         stage_run(s, holder == 0 ? span_ms(4200)
-                                 : span_ms(6200)); /* once or twice the delay, and what a device takes */
+                                 : span_ms(6200)); /* one or two fence delays, plus the device's time */
         expect_holder(s, 0, !holder);
         expect_holder(s, 1, !holder);
 }
 
-/* Rule 23: a core goes on from another, but that one had not heard the healthy owner either. */
+/* Tests rule 23. A restarted core must not fence the healthy owner if its predecessor had not heard that
+ * owner either. */
 static void core_killed_before_it_heard(struct stage *s)
 {
         world_isolate(s->w, 1, true);
@@ -186,7 +191,8 @@ static void switchover_waits_for_unfencing(struct stage *s)
         expect_holder(s, 0, 1);
 }
 
-/* The group is assigned to a node whose unfencing ends only after the other nodes have given the group to one of them. */
+/* Tests a node whose unfencing ends only after the cluster has reassigned the node's group to another
+ * node. */
 static void late_unfencing_starts_nothing(struct stage *s)
 {
         stage_order(s, ORDER_STOP, 0, NODE_NONE, SPAN_ZERO);
@@ -219,7 +225,8 @@ static void switchover_to_a_node_without_storage(struct stage *s)
                "the switchover is pending");
 }
 
-/* The record would settle the node's next debt, although the node has been unfenced since. */
+/* Checks that a node starts no exclusive data while it is recorded as fenced. That record would settle the
+ * node's next debt, although the node has been unfenced since. */
 static void unfenced_node_waits_for_the_end_of_its_record(struct stage *s)
 {
         world_isolate(s->w, 0, true);
@@ -235,7 +242,7 @@ static void unfenced_node_waits_for_the_end_of_its_record(struct stage *s)
         expect(s, cluster_fence(world_brain(s->w, 0), 0) == FENCE_NONE, "the owner is recorded as fenced");
 }
 
-/* The leader disappears before it has noticed that the fenced node is back. */
+/* Cuts off the leader before it has noticed that the fenced node is back. */
 static void fenced_node_becomes_leader(struct stage *s)
 {
         world_isolate(s->w, 0, true);

@@ -1,5 +1,5 @@
-/* Units that take longer than anybody expects: to start, to stop, and while the lease ends. Long is no
- * failure, and what was asked for meanwhile is done once they answer. */
+/* Scenarios in which services are very slow to start or stop, even beyond the end of a lease. A slow action
+ * is not a failure, and commands that arrive in the meantime are carried out when it completes. */
 #include "stage.h"
 #include "world_arbiter.h"
 
@@ -27,7 +27,7 @@ static void expect_well(struct stage *s, uint8_t node)
         expect(s, strstr(world_story(s->w), "group-failed") == NULL, "long was taken for a failure");
 }
 
-/* The operator has thought again before the service had started there. */
+/* Moves the group back before the service has started on the target. */
 static void moved_back_while_it_starts(struct stage *s)
 {
         slow(s, true, false);
@@ -56,7 +56,7 @@ static void stopped_while_it_starts(struct stage *s)
         expect_well(s, NODE_NONE);
 }
 
-/* Whoever is starting it, or letting go of it, is cut off from the others: its lease ends in the midst. */
+/* Cuts off the node that is starting or stopping the group, so that its lease ends during the action. */
 static void lease_ends_meanwhile(struct stage *s)
 {
         slow(s, s->seed % 2, s->seed % 3);
@@ -68,7 +68,7 @@ static void lease_ends_meanwhile(struct stage *s)
         expect_well(s, NODE_NONE);
 }
 
-/* The same when its core ends: the next one goes on with what is under way. */
+/* Kills the core during a slow start. The next core must continue the action. */
 static void core_ends_meanwhile(struct stage *s)
 {
         slow(s, true, s->seed % 2);

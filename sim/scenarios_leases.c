@@ -1,6 +1,6 @@
-/* Plays of promises, grants and boots: each for a rule whose removal no random schedule has found
- * (tests/rules/README.md). What they have in common: a lease is lengthened, or held to be over, by words that
- * meant something else. */
+/* Scenarios for acknowledgments, lease grants and restarts. Each tests a rule whose removal no random
+ * schedule has detected (tests/rules/README.md). In all of them, a misinterpreted message could extend a
+ * lease, or make a valid lease appear to have ended. */
 #include "stage.h"
 
 static uint32_t term_of(const struct stage *s, uint8_t node)
@@ -17,8 +17,9 @@ static instant lease_of(const struct stage *s, uint8_t node)
         return brain ? cluster_promise(brain)->lease_end : INSTANT_LONG_AGO;
 }
 
-/* Rule 4: that a node has heard us is no promise. For 600 ms the leader hears of node 1 nothing; then of all
- * nothing but that node 1 has heard it. */
+/* Tests rule 4: an ordinary heartbeat that echoes the leader's sequence number is not an acknowledgment. For
+ * 600 ms, the leader receives nothing from node 1. After that, it receives only such echoes from node 1, and
+ * nothing from node 2. */
 static void echo_is_no_answer(struct stage *s)
 {
         expect(s, world_leader(s->w) == 0, "node 0 does not lead");
@@ -38,8 +39,9 @@ static void echo_is_no_answer(struct stage *s)
         expect_settles(s, span_s(5));
 }
 
-/* Rule 2: a leader that gives way to a higher term has promised until then. Nodes 2 and 3, who know nothing
- * of the lease that it has with 1 and 4, elect one of them by its vote. */
+/* Tests rule 2: the vote of a leader that yields to a higher term must account for the leases that it has
+ * granted. Node 0 has its lease through nodes 1 and 4. Nodes 2 and 3 know nothing of that lease, and one of
+ * them is elected with node 0's vote. */
 static void leader_gives_way_to_a_higher_term(struct stage *s)
 {
         uint8_t with[] = {0, 1}, without[] = {2, 3};
@@ -47,13 +49,13 @@ static void leader_gives_way_to_a_higher_term(struct stage *s)
         expect(s, world_leader(s->w) == 0, "node 0 does not lead");
         for (int i = 0; i < 4; i++)
                 world_cut_pair(s->w, with[i / 2], without[i % 2], true);
-        stage_run(s, span_ms(800)); /* 4 hears the leader, so it votes for none of them */
+        stage_run(s, span_ms(800)); /* node 4 still hears the leader, and refuses to vote */
         stage_wait_some(s, span_ms(100));
         uint32_t term = term_of(s, 0);
         world_cut_pair(s->w, 0, 4, true);
         for (int i = 0; i < 600 && term_of(s, 2) == term && term_of(s, 3) == term; i++)
                 stage_run(s, span_ms(1));
-        world_cut_pair(s->w, 2, 4, true); /* it would have voted for one of them, but its vote is lost */
+        world_cut_pair(s->w, 2, 4, true); /* node 4 would vote for node 2 or 3, but its vote is lost */
         world_cut_pair(s->w, 3, 4, true);
         world_cut_pair(s->w, 0, 2, false);
         world_cut_pair(s->w, 0, 3, false);
@@ -63,7 +65,8 @@ static void leader_gives_way_to_a_higher_term(struct stage *s)
         expect_settles(s, span_s(5));
 }
 
-/* Rule 3: a leader whose only voter is heard by all keeps that one from electing another. */
+/* Tests rule 3. A leader that reaches only one voter must step down, or it would keep that voter from
+ * electing another leader with the remaining nodes. */
 static void leader_of_a_minority(struct stage *s)
 {
         expect(s, world_leader(s->w) == 0, "node 0 does not lead");
@@ -78,8 +81,8 @@ static void leader_of_a_minority(struct stage *s)
         expect_settles(s, span_s(1));
 }
 
-/* Rule 4: a grant to a core that is gone counts from what that one sent. When it arrives, the next core has
- * sent as many messages, later. */
+/* Tests rule 4. A grant refers to a message of one particular core. When the delayed grant arrives, the next
+ * core has sent a message with the same sequence number, at a later time. */
 static void grant_to_a_former_core(struct stage *s)
 {
         expect(s, world_leader(s->w) == 0, "node 0 does not lead");
@@ -88,7 +91,7 @@ static void grant_to_a_former_core(struct stage *s)
         stage_run(s, span_ms(6));
         instant lease = lease_of(s, 1);
         for (int i = 0; i < 300 && lease_of(s, 1).us == lease.us; i++)
-                stage_run(s, span_ms(1)); /* the first grant to this core: it has said little yet */
+                stage_run(s, span_ms(1)); /* wait for the first grant, while sequence numbers are low */
         world_delay(s->w, 0, 1, span_ms(300));
         stage_cut_way(s, 1, 0, true);
         world_cut_pair(s->w, 1, 2, true);
@@ -101,7 +104,7 @@ static void grant_to_a_former_core(struct stage *s)
         expect_settles(s, span_s(5));
 }
 
-/* Group1 on node 2, though it likes node 1 better. */
+/* Moves group1 to node 2, although the group prefers node 1. */
 static void group1_on_node_2(struct stage *s)
 {
         expect(s, world_leader(s->w) == 0, "node 0 does not lead");
@@ -110,13 +113,13 @@ static void group1_on_node_2(struct stage *s)
         world_unfit(s->w, 1, 1, false);
         stage_run(s, span_s(1));
         expect_holder(s, 1, 2);
-        world_cut_pair(s->w, 1, 2, true); /* so that neither sees that the other has it */
+        world_cut_pair(s->w, 1, 2, true); /* neither node can see whether the other holds the group */
         stage_run(s, span_s(1));
         expect_holder(s, 1, 2);
 }
 
-/* Rule 12: its lease ran out and it let go; a lease that comes then, with the same document still, revives
- * nothing. */
+/* Tests rule 12. A node releases its group because its lease has expired. A lease that arrives afterwards
+ * must not restart the group, even though the replicated state is unchanged. */
 static void lease_comes_after_the_release(struct stage *s)
 {
         group1_on_node_2(s);
@@ -131,14 +134,14 @@ static void lease_comes_after_the_release(struct stage *s)
         expect_settles(s, span_s(5));
 }
 
-/* Rule 13: what the document gives is given to one boot of its owner. The next one is granted a lease before
- * it says that it holds nothing, and that it cannot: so the group goes to another. */
+/* Tests rule 13: an assignment is valid for only one boot of the owner. After a reboot, the node gets a lease
+ * before it has reported that it holds nothing and is ineligible. The group then goes to another node. */
 static void document_of_a_former_boot(struct stage *s)
 {
         group1_on_node_2(s);
         stage_wait_some(s, span_ms(100));
         world_delay(s->w, 0, 2, span_ms(60));
-        world_trouble(s->w, 2, (struct trouble){.stop_more = span_ms(64)}); /* its first core cleans up */
+        world_trouble(s->w, 2, (struct trouble){.stop_more = span_ms(64)}); /* slows the cleanup at startup */
         world_power_off(s->w, 2);
         stage_run(s, span_ms(20));
         world_power_on(s->w, 2);
@@ -147,7 +150,7 @@ static void document_of_a_former_boot(struct stage *s)
         world_unfit(s->w, 2, 1, true);
         stage_run(s, span_ms(5));
         stage_cut_way(s, 2, 0, false);
-        world_unfit(s->w, 2, 0, true); /* says all of it at once */
+        world_unfit(s->w, 2, 0, true); /* triggers an immediate message with the whole status */
         stage_run(s, span_ms(800));
         world_trouble(s->w, 2, (struct trouble){0});
         world_delay(s->w, 0, 2, SPAN_ZERO);
@@ -155,29 +158,30 @@ static void document_of_a_former_boot(struct stage *s)
         expect_settles(s, span_s(5));
 }
 
-/* Rule 13: a higher boot counts as release of all before it, so it stops what they left. */
+/* Tests rule 13. A higher boot count implies the release of all earlier groups, so a new havend must first
+ * stop what its predecessor left running. */
 static void havend_dies(struct stage *s)
 {
         group1_on_node_2(s);
         stage_wait_some(s, span_ms(100));
         world_restart_haven(s->w, 2, span_ms(10));
         stage_run(s, span_us(10100));
-        world_unfit(s->w, 2, 1, true); /* so it goes to another */
+        world_unfit(s->w, 2, 1, true); /* makes the group go to another node */
         stage_run(s, span_ms(800));
         world_isolate(s->w, 2, false);
         expect_settles(s, span_s(5));
 }
 
-/* Rule 9: a boot that is not known yet is nobody; until its lease is over the group of the one before is not
- * taken. What it left takes long to stop. */
+/* Tests rule 9 with a new havend that is slow to stop the leftover resources. The new boot is not announced
+ * yet, so the group is not reassigned until the lease of the previous boot has expired. */
 static void havend_dies_and_stops_slowly(struct stage *s)
 {
         world_trouble(s->w, 2, (struct trouble){.stop_more = span_ms(300)});
         havend_dies(s);
 }
 
-/* Rule 13: what 1 said before it was given group1 arrives when a later havend is stopping what that one left.
- */
+/* Tests rule 13. A message that node 1 sent before it was assigned group1 arrives while a later havend is
+ * still stopping that group. */
 static void word_of_a_former_boot(struct stage *s)
 {
         world_unfit(s->w, 1, 1, true);
@@ -187,7 +191,7 @@ static void word_of_a_former_boot(struct stage *s)
         world_cut_pair(s->w, 1, 2, true);
         stage_wait_some(s, span_ms(100));
         world_delay(s->w, 1, 0, span_ms(300));
-        world_unfit(s->w, 1, 0, true); /* says what it is, and that it holds nothing */
+        world_unfit(s->w, 1, 0, true); /* triggers a message that reports no held groups */
         world_delay(s->w, 1, 0, SPAN_ZERO);
         world_unfit(s->w, 1, 1, false);
         stage_run(s, span_ms(2));
@@ -202,7 +206,8 @@ static void word_of_a_former_boot(struct stage *s)
         expect_settles(s, span_s(5));
 }
 
-/* Rule 2: 2 does not hear the leader for a while and asks all for their votes; the leader goes on. */
+/* Tests rule 2. Node 2 briefly stops receiving from the leader, and requests votes. The leader must stay in
+ * office. */
 static void leader_unheard_for_a_moment(struct stage *s)
 {
         expect(s, world_leader(s->w) == 0, "node 0 does not lead");
@@ -217,8 +222,8 @@ static void leader_unheard_for_a_moment(struct stage *s)
         expect(s, world_leader(s->w) == 0 && term_of(s, 0) == term, "another was elected beside the leader");
 }
 
-/* Rule 4: the answer that 1 gave to the leader's core before this one, which has said as much by then. Nobody
- * answers this one. */
+/* Tests rule 4. Node 1's acknowledgment to the leader's previous core arrives when the new core has reached
+ * the same sequence number. No node acknowledges the new core. */
 static void answer_to_a_former_core(struct stage *s)
 {
         expect(s, world_leader(s->w) == 0, "node 0 does not lead");
@@ -235,7 +240,7 @@ static void answer_to_a_former_core(struct stage *s)
                 stage_run(s, span_ms(1));
         world_cut_pair(s->w, 0, 2, true);
         stage_run(s, span_ms(150));
-        for (int i = 0; i < 14; i++) { /* it says something else all the time */
+        for (int i = 0; i < 14; i++) { /* triggers messages, to advance the sequence number */
                 world_unfit(s->w, 0, 1, i % 2 == 0);
                 stage_run(s, span_ms(10));
         }

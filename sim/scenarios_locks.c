@@ -1,4 +1,5 @@
-/* Plays about locks: groups that no file names, which go to who asks. */
+/* Scenarios for cluster-wide locks (rule 36). A lock is a group that is in no configuration file, and is
+ * assigned to a node that requests it. */
 #include "stage.h"
 
 static void expect_lock(struct stage *s, uint8_t node)
@@ -9,7 +10,7 @@ static void expect_lock(struct stage *s, uint8_t node)
                node == NODE_NONE ? -1 : node);
 }
 
-/* Nobody waits for ever, and each has an epoch of its own. */
+/* Checks that the requesting nodes get the lock in turn, each time with a new epoch. */
 static void each_in_its_turn(struct stage *s)
 {
         struct epoch last = {0};
@@ -40,7 +41,8 @@ static void each_in_its_turn(struct stage *s)
         expect(s, epoch_compare(world_epoch(s->w, 1, WORLD_LOCK), last) > 0, "an epoch came again");
 }
 
-/* Who is cut off has it until the lease is over, and nobody else before. */
+/* Checks that an isolated holder keeps the lock until its lease ends, and that no other node gets the lock
+ * earlier. */
 static void holder_is_cut_off(struct stage *s)
 {
         world_ask(s->w, 1, true);
@@ -59,7 +61,7 @@ static void holder_is_cut_off(struct stage *s)
         expect_lock(s, 1);
 }
 
-/* The core that follows goes on with what its programs have; the havend that follows with nothing. */
+/* Checks that a lock survives a restart of the core, but not a restart of havend. */
 static void haven_ends_under_it(struct stage *s)
 {
         world_ask(s->w, 1, true);
@@ -79,7 +81,8 @@ static void haven_ends_under_it(struct stage *s)
                "an epoch of the havend before lives on");
 }
 
-/* What a program was given by the havend before, it believes in while one core follows another, too. */
+/* Restarts havend and then its new core. Throughout both restarts, a program still relies on the lock that it
+ * got from the previous havend. */
 static void haven_and_its_next_core_end(struct stage *s)
 {
         world_ask(s->w, 1, true);
@@ -94,7 +97,7 @@ static void haven_and_its_next_core_end(struct stage *s)
         expect(s, world_holder(s->w, WORLD_LOCK) != NODE_NONE, "nobody has it");
 }
 
-/* Rule 27: a node of an earlier release does not know what a lock is. */
+/* Tests rule 27. No lock is granted while a node runs an older release that does not support locks. */
 static void one_does_not_know_locks(struct stage *s)
 {
         char text[NOTE_TEXT] = "";
@@ -110,7 +113,8 @@ static void one_does_not_know_locks(struct stage *s)
         expect_lock(s, 1);
 }
 
-/* An operator takes it away; the next one gets it, or the same again. */
+/* Tests an operator's command that revokes the lock. The next requester gets the lock, and may be the same
+ * node. */
 static void taken_away(struct stage *s)
 {
         struct order order = {.kind = ORDER_CLEAR, .id = 1, .group = world_lock_id(), .node = NODE_NONE};

@@ -1,12 +1,12 @@
-/* Maintenance of one group, resource or node, and the setting `initial-state`. At first, group0 runs on alpha and group1 on
- * beta. */
+/* Scenarios for the maintenance of one group, resource or node, and for the setting `initial-state`.
+ * Initially, group0 runs on alpha and group1 on beta. */
 #include "stage.h"
 
 #include <string.h>
 
 enum { ALPHA, BETA, GAMMA };
 
-/* Half of the seeds give the command on a node that is not the leader. */
+/* Issues an operator's command. With half of the seeds, it is issued on a node that is not the leader. */
 static void command(struct stage *s, struct order o)
 {
         uint8_t by = world_leader(s->w);
@@ -34,7 +34,7 @@ static void node_maintenance(struct stage *s, uint8_t node, bool on, span lasts)
                                   .lasts = lasts});
 }
 
-/* A partition in which both sides have a leader, and the maintenance expires on both. */
+/* Tests a partition in which both sides have a leader, and the maintenance expires on both. */
 static void group_ends_during_a_partition(struct stage *s)
 {
         group_maintenance(s, 0, true, span_s(5));
@@ -136,7 +136,8 @@ static void dependent_restarts_later(struct stage *s)
         expect(s, world_starts(s->w, 1) == 1, "group1 was started %u times", world_starts(s->w, 1));
 }
 
-/* group2 runs on gamma, and must not share a node with group0. */
+/* Checks that a group in maintenance is not displaced. group2 runs on gamma, and must not share a node with
+ * group0. */
 static void group_keeps_its_place(struct stage *s)
 {
         group_maintenance(s, 2, true, SPAN_ZERO);
@@ -246,7 +247,8 @@ static void starts_in_maintenance(struct stage *s)
         expect_settles(s, SPAN_ZERO);
 }
 
-/* A leader that a weak arbiter has elected records the group early, to note that the other node might be running it. */
+/* Adds group2 while only one node is running. A leader that a weak arbiter has elected records the group
+ * early, to note that the other node might be running it. */
 static void added_on_a_single_node(struct stage *s, enum code code)
 {
         for (uint8_t i = 0; i < 2; i++) {
@@ -272,7 +274,8 @@ static void added_in_maintenance(struct stage *s)
         expect(s, world_feature_level(s->w) == FEATURE_MAINTENANCE, "the feature level was not raised");
 }
 
-/* Rule 13: after a restart, havend would not clean up a group that its state file calls unmanaged. */
+/* Tests rule 13. The first start must wait for the state file, because a restarted havend would not clean up
+ * a group that the file lists as unmanaged. */
 static void first_start_waits_for_the_disk(struct stage *s)
 {
         world_disk(s->w, GAMMA, SPAN_ZERO, true);

@@ -1,7 +1,7 @@
-/* Many nodes: as many as the brain can count. */
+/* Scenarios with large clusters, up to the maximum size that the state machine supports. */
 #include "stage.h"
 
-/* From a death to the start elsewhere, as with three nodes, and the stagger of a few candidates more. */
+/* The limit for a failover: the time with three nodes, plus the staggered delays of a few more candidates. */
 #define TAKEN_WITHIN span_ms(900)
 
 static void leader_of_many_dies(struct stage *s)
@@ -23,7 +23,7 @@ static void leader_of_many_dies(struct stage *s)
         expect_settles(s, span_s(5));
 }
 
-/* Just short of half of them: the rest goes on. */
+/* Powers off just under half of the nodes. The remaining nodes must continue. */
 static void many_die_at_once(struct stage *s)
 {
         for (uint8_t i = 0; i < 15; i += 2)
@@ -33,7 +33,7 @@ static void many_die_at_once(struct stage *s)
         expect_settles(s, span_s(3));
 }
 
-/* What is sent to the dead must not keep the living from being sent to. */
+/* Checks that packets queued for powered-off nodes do not block packets to running nodes (rule 32). */
 static void many_stay_off(struct stage *s)
 {
         int64_t unheld[4];

@@ -1,4 +1,5 @@
-/* A cluster that is changed while it runs: its timing, and haven itself (rules.md rules 26, 27). */
+/* Scenarios that change the timing, the members or the haven release of a running cluster (docs/rules.md,
+ * rules 26 and 27). */
 #include "stage.h"
 
 #include "world_arbiter.h"
@@ -37,7 +38,8 @@ static void there_and_back(struct stage *s)
         expect_nothing_happened(s);
 }
 
-/* Cut off while the change goes on: its lease is of before, who takes over is of after. */
+/* Cuts off the owner during a change of the timing. The owner's lease uses the old timing, while the node
+ * that takes over uses the new one. */
 static void owner_cut_off(struct stage *s, uint32_t before, uint32_t after)
 {
         reload_all(s, 3, before);
@@ -64,7 +66,8 @@ static void cut_off_while_dead_rises(struct stage *s)
         owner_cut_off(s, 0, FILE_SLOW);
 }
 
-/* Nobody gets what it decides from now on, while it still hears them: it may not count by it. */
+/* Cuts the leader's outgoing links just before it raises the timeout. The leader still receives from the
+ * other nodes, but must not rely on a change that they never got. */
 static void leader_unheard_as_dead_rises(struct stage *s)
 {
         uint8_t leader = world_leader(s->w);
@@ -87,7 +90,8 @@ static void leader_unheard_as_dead_rises(struct stage *s)
         expect_timing(s, FILE_SLOW);
 }
 
-/* Whoever is elected meanwhile counts the waiting anew. */
+/* Powers off the leader while the timeout is being lowered. The next leader must restart the waiting
+ * period. */
 static void leader_dies_while_dead_falls(struct stage *s)
 {
         reload_all(s, 3, FILE_SLOW);
@@ -118,7 +122,7 @@ static void waits_for_all(struct stage *s)
         expect_told(
                 s, world_story(s->w),
                 "gamma: cannot change the heartbeat timing (settings 'heartbeat' and 'dead') yet, because the node is offline");
-        world_power_on(s->w, 2); /* with the old file */
+        world_power_on(s->w, 2); /* the node still has the old configuration */
         stage_run(s, span_s(5));
         expect_timing(s, 0);
         world_configure(s->w, 2, FILE_SLOW, true);
@@ -126,7 +130,8 @@ static void waits_for_all(struct stage *s)
         expect_timing(s, FILE_SLOW);
 }
 
-/* It has forgotten how long its promises were to last: the document tells, not its file. */
+/* Tests a node that has lost its state, and so does not know how long its promises last. The node must take
+ * the waiting time from the replicated state, not from its own configuration. */
 static void lost_state_waits_as_long_as_all(struct stage *s)
 {
         reload_all(s, 3, FILE_SLOW);
@@ -173,7 +178,7 @@ static void rolling_pair(struct stage *s)
         rolling(s, 2);
 }
 
-/* --- who is there --- */
+/* --- Membership changes --- */
 
 static void expect_voters(struct stage *s, uint64_t nodes)
 {
@@ -190,12 +195,13 @@ static void a_third_comes(struct stage *s)
         expect_voters(s, 7);
         expect_nothing_happened(s);
         expect_told(s, world_story(s->w), "is now a voting member");
-        world_power_off(s->w, world_holder(s->w, 0)); /* and its vote is one */
+        world_power_off(s->w, world_holder(s->w, 0)); /* the failover needs the new node's vote */
         stage_run(s, span_s(3));
         expect_settles(s, span_s(3));
 }
 
-/* Two who were a majority before it, the arbiter one of them, and two who are one after it: never both. */
+/* Cuts off one node while a third node is added. The old majority (one node and the arbiter) and the new
+ * majority (two nodes) must never both be able to act. */
 static void cut_off_as_a_third_comes(struct stage *s)
 {
         world_join(s->w, 2, 7);
@@ -217,8 +223,8 @@ static void cut_off_as_a_third_comes(struct stage *s)
         expect_voters(s, 7);
 }
 
-/* On the disk the two that come have slots of their own, which those of before read with the rest. */
-/* A leader rests on a disk whose promise lasts long, and then on three nodes who wait for no disk. */
+/* Tests a leader whose lease depends first on a disk with a long timeout, and then on three nodes that do not
+ * wait for that timeout. */
 static void a_third_comes_beside_a_slow_disk(struct stage *s)
 {
         uint8_t leader = world_leader(s->w), other = stage_other(s, leader);
@@ -237,6 +243,8 @@ static void a_third_comes_beside_a_slow_disk(struct stage *s)
         stage_run(s, span_s(4));
 }
 
+/* Tests a partition while two nodes are added. The new nodes have their own sectors on the disk, which the
+ * existing nodes read along with the others. */
 static void cut_off_as_two_come(struct stage *s)
 {
         for (uint8_t i = 2; i < 4; i++)
@@ -247,7 +255,7 @@ static void cut_off_as_two_come(struct stage *s)
         uint8_t leader = world_leader(s->w);
         world_isolate(s->w, leader == 0 ? 1 : 0, true);
         stage_run(s, span_s(3));
-        world_cut_pair(s->w, 2, 3, true); /* and the rest in halves */
+        world_cut_pair(s->w, 2, 3, true); /* also separates the two new nodes */
         stage_run(s, span_s(6));
         world_cut_pair(s->w, 2, 3, false);
         world_isolate(s->w, leader == 0 ? 1 : 0, false);
@@ -258,7 +266,7 @@ static void cut_off_as_two_come(struct stage *s)
                 expect(s, world_both_held(s->w, g).us == 0, "two held group%u", g);
 }
 
-/* One goes for good, another comes in its place. */
+/* Removes one node permanently, and adds another in its place. */
 static void replaced_beside_the_disk(struct stage *s)
 {
         world_leave(s->w, 1);
@@ -294,7 +302,7 @@ static void leader_is_taken_out(struct stage *s)
         stage_run(s, span_s(4));
         expect_voters(s, rest);
         world_reset_figures(s->w);
-        world_power_on(s->w, leader); /* by its old file it is one of four */
+        world_power_on(s->w, leader); /* the node's old configuration still lists four nodes */
         stage_run(s, span_s(10));
         expect_nothing_happened(s);
         expect_voters(s, rest);
@@ -334,7 +342,7 @@ static void files_that_contradict(struct stage *s)
         expect_settles(s, span_s(5));
 }
 
-/* A machine of the same name in the place of one that burnt. */
+/* Replaces a destroyed machine with a new one that has the same name. */
 static void replaced_by_another_of_its_name(struct stage *s)
 {
         world_power_off(s->w, 2);

@@ -1,5 +1,5 @@
-/* Nodes that cannot write their state: a disk that is full, read-only or broken. Who cannot remember leads
- * nobody, and is no reason that those who can do nothing. */
+/* Scenarios with nodes that cannot write their state file, because the disk is full, read-only or broken
+ * (rule 33). Such a node must not be elected, and must not block the nodes that can write. */
 #include "stage.h"
 #include "world_arbiter.h"
 
@@ -20,7 +20,7 @@ static uint8_t move_and_back(struct stage *s)
         return to;
 }
 
-/* The lead goes to one who can write, and nothing that runs notices. */
+/* Checks that the leadership passes to a node that can write, without interrupting any group. */
 static void leader_gives_way(struct stage *s)
 {
         uint8_t leader = world_leader(s->w);
@@ -42,7 +42,8 @@ static void leader_gives_way(struct stage *s)
         expect_settles(s, span_s(5));
 }
 
-/* The other half: who could write dies. What it had waits until there is room, and not for a person. */
+/* Powers off the only node that can write. Its groups must fail over as soon as the survivor has disk space
+ * again, without an operator's command. */
 static void survivor_cannot_write(struct stage *s)
 {
         uint8_t leader = world_leader(s->w), other = stage_other(s, leader);
@@ -63,7 +64,8 @@ static void survivor_cannot_write(struct stage *s)
         expect_settles(s, span_s(3));
 }
 
-/* Nobody can decide anything, and nobody has to: what runs goes on. The first with room leads. */
+/* Fills the disks of both nodes. No decision is possible, but the running groups continue. The first node
+ * that has disk space again becomes the leader. */
 static void both_cannot_write(struct stage *s)
 {
         uint8_t leader = world_leader(s->w), first = (uint8_t)(s->seed % 2);
@@ -81,7 +83,7 @@ static void both_cannot_write(struct stage *s)
         expect_unheld_at_most(s, 1, SPAN_ZERO);
 }
 
-/* Room comes and goes, at the leader and at others, at any time. */
+/* Fills and frees the disks of the leader and of other nodes at random times. */
 static void disks_fill_and_are_freed(struct stage *s)
 {
         uint8_t full = world_leader(s->w);
@@ -100,7 +102,8 @@ static void disks_fill_and_are_freed(struct stage *s)
         expect(s, world_moves(s->w, 0) + world_moves(s->w, 1) == 0, "something moved");
 }
 
-/* Its count of boots has blocks of its own, so it is a node that votes late, not one without a state. */
+/* Restarts a node whose disk is full. The boot counter has its own disk blocks, so the node keeps its valid
+ * state, and only has to wait before it can vote. */
 static void restarts_on_a_full_disk(struct stage *s)
 {
         uint8_t node = (uint8_t)(s->seed % 2);
@@ -122,7 +125,8 @@ static void restarts_on_a_full_disk(struct stage *s)
         expect_settles(s, span_s(2));
 }
 
-/* The release before does not know that a leader may want to be relieved: it is led on. */
+/* Tests a cluster with an older release, which does not know that a leader can ask to be replaced. The leader
+ * therefore stays in office. */
 static void beside_the_release_before(struct stage *s)
 {
         uint8_t leader = world_leader(s->w), older = (uint8_t)(s->seed % 2);
@@ -138,7 +142,8 @@ static void beside_the_release_before(struct stage *s)
         (void)move_and_back(s);
 }
 
-/* It is heard and does not hear: its word that it gives no vote is none for ever. */
+/* Tests a node with a full disk that can send but not receive. The node's report that it cannot vote must not
+ * be relied on indefinitely. */
 static void one_way_to_who_cannot_write(struct stage *s)
 {
         uint8_t full = (uint8_t)(s->seed % 2), other = stage_other(s, full);
@@ -155,7 +160,8 @@ static void one_way_to_who_cannot_write(struct stage *s)
         expect_settles(s, span_s(5));
 }
 
-/* Who comes back could write, but has not what was decided without it: it waits until it has. */
+/* Tests a returning node that can write, but lacks the decisions made in its absence. It must receive them
+ * before it replaces the leader whose disk is full. */
 static void back_with_an_older_document(struct stage *s)
 {
         uint8_t leader = world_leader(s->w), other = stage_other(s, leader);
@@ -170,12 +176,12 @@ static void back_with_an_older_document(struct stage *s)
         world_power_on(s->w, other);
         stage_run(s, span_s(6));
         expect(s, world_leader(s->w) == other, "node %d leads", world_leader(s->w));
-        expect_holder(s, 1, NODE_NONE); /* as it was ordered */
+        expect_holder(s, 1, NODE_NONE); /* the stop command is still in effect */
         expect(s, world_holder(s->w, 0) != NODE_NONE, "group0 has no holder");
 }
 
-/* It would be the first to ask for votes when the leader dies, and those of the others would be lost on it.
- */
+/* Fills the disk of the node that would be the first to request votes after the leader fails. The other nodes
+ * must not waste their votes on that node. */
 static void first_in_rank_cannot_write(struct stage *s)
 {
         uint8_t leader;

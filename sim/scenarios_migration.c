@@ -1,4 +1,5 @@
-/* Live migration of group0, which runs on alpha at first. In every scenario, the world checks that the guest never runs twice. */
+/* Scenarios for the live migration of group0, which initially runs on alpha. In every scenario, the world
+ * checks that the guest never runs twice. */
 #include "stage.h"
 
 enum { ALPHA, BETA, GAMMA };
@@ -77,7 +78,8 @@ static void earlier_release_restarts(struct stage *s)
         expect_guest(s, ALPHA, 1);
 }
 
-/* haven hangs on the source, whose agent still delivers the guest. The target has given up the group by then. */
+/* Makes haven hang on the source, whose agent still delivers the guest. The target has given up the group by
+ * then. */
 static void late_arrival(struct stage *s)
 {
         world_trouble(s->w, ALPHA, (struct trouble){.connect_more = span_s(5)});
@@ -111,7 +113,8 @@ static void inject(struct stage *s, unsigned fault, uint8_t node)
         }
 }
 
-/* Each fault, on the source, the target and the third node; half of them during the short steps at the beginning. */
+/* Injects each type of fault on the source, the target and the third node. Half of the faults occur during
+ * the short first steps of the migration. */
 static void faults_at_every_step(struct stage *s)
 {
         for (unsigned round = 0; round < 18; round++) {

@@ -1,7 +1,9 @@
-/* Plays of where groups go: moves that meet other moves, units that go together, and what runs everywhere. */
+/* Scenarios for placement: overlapping moves, groups that must run on the same node (a unit), and groups that
+ * run everywhere. */
 #include "stage.h"
 
-/* Of a slow stop only the end was seen: the node had let go and begun anew in one step. */
+/* Starts the groups again during a slow stop. The node releases the old epoch and begins the new one in a
+ * single step, so the leader never sees the group as stopped. */
 static void started_again_while_it_stops(struct stage *s)
 {
         world_trouble(s->w, 0, (struct trouble){.stop_more = span_s(1)});
@@ -23,7 +25,7 @@ static void started_again_while_it_stops(struct stage *s)
                 expect_holder(s, g, 2);
 }
 
-/* Runs `length`, and says for how much of it group0 and group1 were not on one node. */
+/* Runs for `length`, and returns for how much of that time group0 and group1 were not on the same node. */
 static span apart_during(struct stage *s, span length)
 {
         int apart = 0;
@@ -35,9 +37,10 @@ static span apart_during(struct stage *s, span length)
         return span_ms(apart);
 }
 
-#define HANDOVER span_ms(300) /* each is handed over in its own time */
+#define HANDOVER span_ms(300) /* the groups of a unit are handed over one by one */
 
-/* One of the two has not ended its last move when both are to go: neither goes ahead. */
+/* Moves a unit while one of its two groups is still finishing an earlier move. Neither group may move ahead
+ * of the other. */
 static void unit_waits_for_its_slowest(struct stage *s)
 {
         world_trouble(s->w, 0, (struct trouble){.stop_more = span_s(3)});
@@ -54,7 +57,8 @@ static void unit_waits_for_its_slowest(struct stage *s)
         expect_holder(s, 1, 1);
 }
 
-/* A node that carries two takes the unit only once the last of those who leave it has left. */
+/* Checks that a node with the capacity for two groups gets the unit only after the group that is leaving the
+ * node has stopped. */
 static void unit_takes_room_as_a_whole(struct stage *s)
 {
         expect_holder(s, 2, 2);
@@ -71,7 +75,7 @@ static void unit_takes_room_as_a_whole(struct stage *s)
         expect_holder(s, 1, 2);
 }
 
-/* group2 runs everywhere, or is the one that files change. */
+/* --- group2 runs everywhere, or its configuration changes --- */
 
 static void expect_runs(struct stage *s, bool first, bool second, bool third)
 {
@@ -94,7 +98,7 @@ static void everywhere_goes_on_alone(struct stage *s)
         stage_run(s, span_s(1));
         world_power_on(s->w, 2);
         stage_run(s, span_s(1));
-        expect_runs(s, true, true, true); /* each by itself, from what it knew */
+        expect_runs(s, true, true, true); /* each node acts alone, on its last known state */
         for (uint8_t i = 0; i < 3; i++)
                 world_isolate(s->w, i, false);
         expect_settles(s, span_s(5));
@@ -117,7 +121,8 @@ static void everywhere_leaves_a_list(struct stage *s)
         expect_runs(s, true, true, true);
 }
 
-/* The file changed, and then the core died: nobody else would ever stop it. */
+/* Removes a running `everywhere` group from the configuration, and then kills the core. The new core must
+ * keep managing the group, because nothing else would ever stop it. */
 static void everywhere_vanishes_from_a_file(struct stage *s)
 {
         stage_wait_some(s, span_ms(100));
@@ -133,7 +138,8 @@ static void everywhere_vanishes_from_a_file(struct stage *s)
         expect(s, !world_file_waits(s->w, 1), "what does not run is kept in the file");
 }
 
-/* Who is cut off runs it on, by a file and a document that say so: no other may be its one node. */
+/* Changes an `everywhere` group into an ordinary one. An isolated node keeps running the group under its old
+ * configuration and state, so no other node may start it as the single owner. */
 static void everywhere_becomes_one(struct stage *s)
 {
         world_isolate(s->w, 2, true);
@@ -145,22 +151,23 @@ static void everywhere_becomes_one(struct stage *s)
         stage_order(s, ORDER_START, 2, NODE_NONE, SPAN_ZERO);
         stage_run(s, span_s(3));
         expect_runs(s, false, false, true);
-        world_power_off(s->w, 2); /* and from its disk alone it would begin again */
+        world_power_off(s->w, 2); /* after a boot, the node would start the group from its saved state */
         stage_run(s, span_s(3));
         expect_runs(s, false, false, false);
         world_power_on(s->w, 2);
         stage_run(s, span_s(1));
         expect_runs(s, false, false, true);
         world_isolate(s->w, 2, false);
-        stage_run(s, span_s(4)); /* it is preferred, and has another file: it declines */
+        stage_run(s, span_s(4)); /* the preferred node declines, as its configuration differs */
         expect_runs(s, true, false, false);
         world_configure(s->w, 2, FILE_TURNED, true);
         expect_settles(s, span_s(1));
-        stage_run(s, span_s(9)); /* forgiven */
+        stage_run(s, span_s(9)); /* the failure record expires */
         expect_runs(s, false, false, true);
 }
 
-/* Also by one that has not heard that no file names it any more, until somebody says that it is off. */
+/* Like everywhere_becomes_one(), but the isolated node is also removed from the cluster without learning of
+ * it. The group stays blocked until an operator confirms that the node is off. */
 static void everywhere_becomes_one_as_a_node_goes(struct stage *s)
 {
         world_isolate(s->w, 2, true);
@@ -182,11 +189,12 @@ static void everywhere_becomes_one_as_a_node_goes(struct stage *s)
         expect_runs(s, true, false, false);
 }
 
-/* The owner is cut off and holds it, perhaps, until it is heard. */
+/* Changes an ordinary group into an `everywhere` group. The owner is cut off, and might still hold the group
+ * until it is heard again. */
 static void one_becomes_everywhere(struct stage *s)
 {
         world_isolate(s->w, 2, true);
-        stage_wait_some(s, span_ms(300)); /* not yet taken over by who reloads */
+        stage_wait_some(s, span_ms(300)); /* reload before the group has failed over */
         for (uint8_t i = 0; i < 2; i++)
                 world_configure(s->w, i, FILE_TURNED, true);
         stage_run(s, span_s(3));
@@ -199,7 +207,7 @@ static void one_becomes_everywhere(struct stage *s)
         expect_runs(s, true, true, true);
 }
 
-/* One is made ready to take it, and its file says meanwhile that it runs everywhere. */
+/* Changes the group to `everywhere` on a node that is being prepared as the target of a switchover. */
 static void made_ready_and_becomes_everywhere(struct stage *s)
 {
         world_trouble(s->w, 2, (struct trouble){.stop_more = span_s(1)});
@@ -219,8 +227,9 @@ static void made_ready_and_becomes_everywhere(struct stage *s)
         expect_runs(s, true, true, true);
 }
 
-/* Stopped and started again while it stops; the leader loses its quorum before it can note that the stop is
- * over. Back, it has the group, is said to have still to let go of it, and waits for group0 with it. */
+/* Starts the groups again while they are still stopping. The leader loses its quorum before it can record the
+ * end of the stop. When the quorum returns, the leader is both the owner of group1 and the node whose release
+ * is awaited, and group1 also waits for group0. */
 static void waits_for_nobody_but_itself(struct stage *s)
 {
         expect_holder(s, 1, 0);
@@ -241,7 +250,8 @@ static void waits_for_nobody_but_itself(struct stage *s)
         expect_settles(s, span_s(5));
 }
 
-/* Counts how often somebody else has the group, for half a second. */
+/* Runs for half a second, and adds the number of times that group0 changed its holder to *moves. *at tracks
+ * the last holder. */
 static void count_moves(struct stage *s, uint8_t *at, int *moves)
 {
         for (int i = 0; i < 10; i++) {

@@ -1,5 +1,6 @@
-/* What a service needs comes later than the servers: a switch that boots, an interface, an address by DHCP.
- * Nothing of that is a failure, and nobody has to type anything. */
+/* Scenarios in which a prerequisite of a group becomes available after the servers have booted: a network
+ * switch, an interface, or an address from DHCP (rule 34). This is not a failure, and needs no operator
+ * action. */
 #include "stage.h"
 
 #include <string.h>
@@ -11,7 +12,7 @@ static void all_unable(struct stage *s, uint8_t nodes, bool unable)
                         world_unable(s->w, i, g, unable);
 }
 
-/* Power is back for all of them, and not yet for the switch. */
+/* Simulates a power failure after which all nodes boot before the network switch does. */
 static void boot_without_carrier(struct stage *s, uint8_t nodes)
 {
         for (uint8_t i = 0; i < nodes; i++)
@@ -92,7 +93,7 @@ static void alone_with_dhcp(struct stage *s)
         switch_boots_last(s, 1);
 }
 
-/* The network comes while nodes are still being elected, or before the second is there. */
+/* Restores the network during the first election, or before the second node is up. */
 static void carrier_comes_any_time(struct stage *s)
 {
         boot_without_carrier(s, 2);
@@ -135,7 +136,8 @@ static void one_fuse(struct stage *s)
         expect_no_failure(s, 3);
 }
 
-/* Who serves goes on where it is: nobody is better, and all are back at once. */
+/* Restarts the network switch. The groups must stay where they are, because no node is better and all nodes
+ * recover together. */
 static void switch_restarts(struct stage *s)
 {
         for (uint8_t g = 0; g < 2; g++)
@@ -155,7 +157,8 @@ static void switch_restarts(struct stage *s)
         expect_no_failure(s, 3);
 }
 
-/* A check of a node is down, the other has no carrier: the one that can serve it badly does. */
+/* Tests one node with a failed health check and another without a carrier. The group must run on the degraded
+ * node. */
 static void unwell_is_better_than_unable(struct stage *s)
 {
         uint8_t other = (uint8_t)(s->seed % 2);
@@ -166,7 +169,8 @@ static void unwell_is_better_than_unable(struct stage *s)
         expect_holder(s, 0, other);
 }
 
-/* The target of a switchover does not catch up. The owner serves throughout, and the group moves when the target has the files. */
+/* Tests a switchover whose target does not catch up. The owner serves throughout, and the group moves once
+ * the target has the files. */
 static void target_has_a_backlog(struct stage *s)
 {
         uint8_t owner = world_holder(s->w, 0), target = stage_other(s, owner);

@@ -1,7 +1,8 @@
-/* What operators do, what breaks in a group, and how often things may move. */
+/* Scenarios for operator commands, failures of groups, and limits on the number of moves. */
 #include "stage.h"
 
-/* The target warms up first: what is exclusive changes hands in the time of a stop and a message. */
+/* Tests a switchover. The target starts the warm part first, so the exclusive part is down only for one stop
+ * and one message. */
 static void planned_move(struct stage *s)
 {
         stage_wait_some(s, span_ms(100));
@@ -40,11 +41,13 @@ static void failback(struct stage *s)
         stage_run(s, span_s(3));
         world_power_on(s->w, 1);
         stage_run(s, span_s(5));
-        expect_holder(s, 1, world_holder(s->w, 1) == 2 ? 2 : 0); /* failback = manual: it stays */
+        expect_holder(s, 1, world_holder(s->w, 1) == 2 ? 2 : 0); /* failback = manual: the group stays */
         expect(s, world_moves(s->w, 1) == 1, "group1 moved %u times", world_moves(s->w, 1));
 }
 
-/* It is heard a moment before it is known to hear, and group1 would never go back to it by itself. */
+/* Checks that an unassigned group waits for its preferred node, which boots last. The leader hears that node
+ * shortly before it knows that the node hears it too. group1 has no automatic failback, so a wrong placement
+ * would be permanent. */
 static void preferred_starts_last(struct stage *s)
 {
         stage_order(s, ORDER_STOP, 1, NODE_NONE, SPAN_ZERO);
@@ -64,7 +67,7 @@ static void preferred_starts_last(struct stage *s)
         expect_holder(s, 1, 1);
 }
 
-/* I5: the preferred node comes and goes; each time the group waits longer before it goes back there. */
+/* Tests I5. The preferred node fails repeatedly, and the delay before the failback grows each time. */
 static void flapping_node(struct stage *s)
 {
         for (int i = 0; i < 40; i++) {
@@ -126,7 +129,8 @@ static void unfit_carrier(struct stage *s)
         expect_holder(s, 0, 0);
 }
 
-/* Nobody is fit: better a node without carrier than none, and no moving to and fro. */
+/* Checks that a group still runs if it is degraded on every node, and that it does not move back and
+ * forth. */
 static void nobody_fit(struct stage *s)
 {
         for (uint8_t i = 0; i < 3; i++)
@@ -141,7 +145,7 @@ static void stop_and_start(struct stage *s)
         stage_order(s, ORDER_STOP, 0, NODE_NONE, SPAN_ZERO);
         stage_run(s, span_ms(500));
         expect_holder(s, 0, NODE_NONE);
-        world_power_off(s->w, 0); /* who stopped it is remembered by the others */
+        world_power_off(s->w, 0); /* the other nodes remember the stop command */
         stage_run(s, span_s(3));
         expect_holder(s, 0, NODE_NONE);
         world_power_on(s->w, 0);
@@ -179,7 +183,7 @@ static void maintenance(struct stage *s)
         world_break_group(s->w, 0, 0);
         world_unfit(s->w, 1, 1, true);
         stage_run(s, span_s(5));
-        expect_holder(s, 0, 0); /* broken, but nothing is done about it */
+        expect_holder(s, 0, 0); /* the group has failed, but is not recovered */
         expect_holder(s, 1, 1);
         stage_run(s, span_s(6));
         expect(s, world_holder(s->w, 0) != 0, "group0 was not moved after the maintenance");
@@ -187,7 +191,7 @@ static void maintenance(struct stage *s)
         expect_told(s, world_story(s->w), "maintenance mode has expired");
 }
 
-/* An order given on a node that does not lead is done all the same, once. */
+/* Checks that a command on a node other than the leader is carried out exactly once. */
 static void order_elsewhere(struct stage *s)
 {
         uint8_t elsewhere = stage_other(s, world_leader(s->w));
@@ -199,7 +203,7 @@ static void order_elsewhere(struct stage *s)
         expect(s, world_moves(s->w, 0) == 1, "group0 moved %u times", world_moves(s->w, 0));
 }
 
-/* The node wanted by an operator dies in the middle of the move. */
+/* Powers off the target in the middle of a switchover. */
 static void target_dies(struct stage *s)
 {
         stage_move(s, 0, 1);
@@ -207,7 +211,7 @@ static void target_dies(struct stage *s)
         world_power_off(s->w, 1);
         stage_run(s, span_s(3));
         expect_settles(s, SPAN_ZERO);
-        expect_unheld_at_most(s, 0, span_ms(510 + 400)); /* dead, warming and starting */
+        expect_unheld_at_most(s, 0, span_ms(510 + 400)); /* `dead`, plus warming and starting */
 }
 
 const struct scenario scenarios_operate[] = {

@@ -1,5 +1,6 @@
-/* Plays about who may have what, each built for one rule whose removal chance does not find: several things
- * in one order, or what a weak arbiter is forgiven otherwise (tests/rules/README.md). */
+/* Scenarios about the ownership of groups. Each tests a rule whose removal random schedules do not detect
+ * (tests/rules/README.md). Either the failure needs several events in a particular order, or it would be
+ * excused as a split brain that a weak arbiter cannot prevent. */
 #include "stage.h"
 
 #define LONG_FROZEN span_s(100)
@@ -10,7 +11,8 @@ static void expect_frozen_alone(struct stage *s, uint8_t group, uint8_t frozen)
         expect(s, world_both_held(s->w, group).us == 0, "the frozen owner's data runs elsewhere too");
 }
 
-/* Rule 15: the device says that it failed, and may or may not have done it. Who may still run it owes it. */
+/* Tests rule 15. The fence device reports a failure, and may or may not have cut the power. The debt remains,
+ * because the node might still be running the group. */
 static void fencing_failed(struct stage *s)
 {
         stage_wait_some(s, span_ms(200));
@@ -26,8 +28,8 @@ static void fencing_failed(struct stage *s)
         expect_settles(s, span_s(2));
 }
 
-/* Rule 15: the leader gives itself what the other could not start, and the other never hears of it. Apart,
- * each could have it: neither starts it. */
+/* Tests rule 15. The leader assigns itself a group that its peer failed to start, and the peer never learns
+ * of this. In the partition, each node could be the owner, so neither may start the group. */
 static void given_away_unheard(struct stage *s)
 {
         stage_order(s, ORDER_STOP, 1, NODE_NONE, SPAN_ZERO);
@@ -36,20 +38,20 @@ static void given_away_unheard(struct stage *s)
         world_trouble(s->w, 1, (struct trouble){.start_fails = 1, .start_more = span_ms(50)});
         stage_order(s, ORDER_START, 1, NODE_NONE, SPAN_ZERO);
         stage_run(s, span_ms(30));
-        expect_holder(s, 1, 1); /* it tries */
+        expect_holder(s, 1, 1); /* node 1 is trying to start the group */
         for (uint8_t l = 0; l < 2; l++)
                 world_cut(s->w, 0, 1, l, true);
         stage_run(s, span_ms(45 + (int64_t)s->seed));
         world_cut_pair(s->w, 0, 1, true);
         world_trouble(s->w, 1, (struct trouble){0});
-        stage_run(s, span_s(12)); /* failures are forgiven meanwhile */
+        stage_run(s, span_s(12)); /* the failure records expire meanwhile */
         expect(s, world_both_held(s->w, 1).us == 0, "both run the data of group1");
         world_cut_pair(s->w, 0, 1, false);
         expect_settles(s, span_s(15));
 }
 
-/* Rule 16: the owner freezes as it is to let go, and the one who was to take it must not have it either. That
- * this one lets go of what it never had proves nothing of the frozen one. */
+/* Tests rule 16. The owner hangs just as it should release the group, and the target then becomes ineligible
+ * too. The target's release of a group that it never ran proves nothing about the hung owner. */
 static void moved_on_from_a_frozen_owner(struct stage *s)
 {
         expect(s, world_leader(s->w) == 0, "node 0 does not lead");
@@ -58,7 +60,7 @@ static void moved_on_from_a_frozen_owner(struct stage *s)
         world_pause_machine(s->w, 1, LONG_FROZEN);
         stage_run(s, span_ms(100));
         stage_wait_some(s, span_ms(200));
-        stage_order(s, ORDER_STANDBY, 0, 2, span_s(60)); /* it must go elsewhere */
+        stage_order(s, ORDER_STANDBY, 0, 2, span_s(60)); /* forces the group away from the target */
         stage_run(s, span_s(5));
         expect_frozen_alone(s, 1, 1);
         world_power_off(s->w, 1);
@@ -66,9 +68,10 @@ static void moved_on_from_a_frozen_owner(struct stage *s)
         expect_settles(s, span_s(2));
 }
 
-/* Rule 26: a pair is cut in two as its leader makes a third node vote, which a weak vote commits. With three
- * there is no weak arbiter, but the one that is cut off does not know of them: it leads the pair by its own
- * weak vote for ever, keeps its data and feeds its watchdog. */
+/* Tests rule 26. Two nodes are partitioned just as the leader adds a third voter, and the weak arbiter's vote
+ * commits that change. Three voters use no arbiter, but the isolated node does not know of the third. It
+ * remains the leader of the old pair with the weak arbiter's vote, keeps its data, and keeps its watchdog
+ * alive. */
 static void third_comes_as_the_pair_splits(struct stage *s)
 {
         uint8_t leader = world_leader(s->w), other = !leader;
@@ -98,8 +101,8 @@ static void third_comes_as_the_pair_splits(struct stage *s)
         expect_settles(s, span_s(10));
 }
 
-/* Rule 18: the core dies while it lets go, and who was to take it dies too. What had begun to stop is
- * stopped; it comes back under a new epoch. */
+/* Tests rule 18. The core is killed while it releases a group, and the target of the switchover fails too.
+ * The stop must complete, and the group must restart under a new epoch. */
 static void core_killed_while_it_stops(struct stage *s)
 {
         struct epoch before = world_epoch(s->w, 1, 1);
@@ -116,8 +119,8 @@ static void core_killed_while_it_stops(struct stage *s)
                "what was being let go of lives on");
 }
 
-/* Rule 20: who stood still heard nobody, and nobody was silent for it. One that runs nothing is not ended by
- * its supervisor, so the same core wakes. */
+/* Tests rule 20. A node must not count its own pause as missed heartbeats of its peer. The node runs no
+ * group, so the supervisor does not kill the core, and the same core resumes. */
 static void standby_stands_still(struct stage *s)
 {
         stage_move(s, 1, 0);
@@ -134,7 +137,8 @@ static void standby_stands_still(struct stage *s)
         }
 }
 
-/* I5: it is back for longer than failback waits, again and again. Each loss doubles the wait. */
+/* Tests I5. The preferred node fails repeatedly, and each time stays online for longer than the initial
+ * failback delay. Each failure doubles the delay. */
 static void comes_and_goes(struct stage *s)
 {
         const uint32_t times = 12;

@@ -1,4 +1,5 @@
-/* Clusters that find heartbeat and dead by themselves (src/cluster/pace.h); with rounds of 50 ms. */
+/* Scenarios for the automatic tuning of `heartbeat` and `dead` (src/cluster/pace.h), with measurement rounds
+ * of 50 ms. "Cheap" timing keeps ten heartbeats per second, with `dead` at 170 ms. */
 #include "stage.h"
 
 #include "world_arbiter.h"
@@ -22,7 +23,8 @@ static void expect_nothing_moved(struct stage *s)
                 expect(s, !world_moves(s->w, g) && !world_unheld(s->w, g).us, "group%u moved, or stopped", g);
 }
 
-/* All is calm: it is as fast as it may be, and a death is noticed that soon. */
+/* Checks that `dead` falls to its lower limit if there are no delays, and that a node failure is detected
+ * that quickly. */
 static void calm(struct stage *s)
 {
         stage_run(s, span_s(5));
@@ -36,7 +38,7 @@ static void calm(struct stage *s)
         expect_unheld_at_most(s, 0, span_ms(110));
 }
 
-/* It comes worse and worse, by half as much each time: dead is longer than that by then. */
+/* Pauses the cores for 50% longer in each round. `dead` must grow fast enough to stay above the pauses. */
 static void worse_and_worse(struct stage *s)
 {
         stage_run(s, span_s(5));
@@ -53,7 +55,8 @@ static void worse_and_worse(struct stage *s)
         expect_nothing_moved(s);
 }
 
-/* Who is off has no say in it, and does not know of it: so it stays. */
+/* Checks that the timing stays unchanged while a node is off, because that node could neither agree to a
+ * change nor learn of it. */
 static void one_is_off(struct stage *s)
 {
         world_power_off(s->w, 2);
@@ -66,7 +69,8 @@ static void one_is_off(struct stage *s)
         expect_dead(s, 60, before.us / 1000);
 }
 
-/* Ten heartbeats a second, and `dead` hardly longer than one of them: what is lost is asked for again. */
+/* Waits for the cheap timing: ten heartbeats per second, with `dead` less than two intervals. This works
+ * because a lost heartbeat is requested again. */
 static void find_cheap(struct stage *s)
 {
         stage_run(s, span_s(5));
@@ -85,7 +89,7 @@ static void cheap_and_owner_dies(struct stage *s)
         expect_unheld_at_most(s, 0, span_ms(195));
 }
 
-/* Another leads before the leases of those that live have ended. */
+/* Checks that a new leader is elected before the leases of the surviving nodes expire. */
 static void cheap_and_leader_dies(struct stage *s)
 {
         find_cheap(s);
@@ -115,7 +119,9 @@ static void cheap_and_a_link_breaks(struct stage *s)
         expect_nothing_moved(s);
 }
 
-/* It reads shorter heartbeats than there are. They change for it, whether it has a vote or not. */
+/* Tests a node with an older release, which reads the timing as having a shorter heartbeat interval than the
+ * real one. The cluster must switch to a shorter interval for that node, whether or not the node has a
+ * vote. */
 static void cheap_and_an_earlier_release(struct stage *s)
 {
         find_cheap(s);
@@ -134,14 +140,15 @@ static void cheap_and_an_earlier_release(struct stage *s)
         expect(s, cluster_timing(world_brain(s->w, 1)).heartbeat.us == 100000, "the heartbeat stays short");
 }
 
-/* One packet in twenty is lost, and there is one link alone. */
+/* Tests a single link that loses one packet in twenty. */
 static void cheap_and_packets_are_lost(struct stage *s)
 {
         stage_run(s, span_s(60));
         expect_nothing_moved(s);
 }
 
-/* Who answers first, of many, is not given a lease that ends before the next beat. */
+/* Checks that in a larger cluster, the first node to acknowledge does not get a lease that ends before the
+ * next heartbeat. */
 static void cheap_and_many(struct stage *s)
 {
         find_cheap(s);
@@ -149,7 +156,7 @@ static void cheap_and_many(struct stage *s)
         expect_nothing_moved(s);
 }
 
-/* The witness is asked before the leader's lease is over, and before the other node asks it. */
+/* Checks that the leader asks the witness before its lease ends, and before the other node asks. */
 static void cheap_and_apart(struct stage *s)
 {
         find_cheap(s);
@@ -164,7 +171,7 @@ static void cheap_and_apart(struct stage *s)
         expect_unheld_at_most(s, !g, span_ms(250));
 }
 
-/* `haven restart`: what remains of the lease is less than a heartbeat. */
+/* Simulates `haven restart`, after which less than one heartbeat interval of the lease remains. */
 static void cheap_and_cores_restart(struct stage *s)
 {
         find_cheap(s);
@@ -176,7 +183,8 @@ static void cheap_and_cores_restart(struct stage *s)
         expect_nothing_moved(s);
 }
 
-/* Between a beat and the grant that follows the answer, a leader's death is found out too late for what others hold. */
+/* Runs until the node's lease has just been renewed. If the leader fails between a heartbeat and the
+ * resulting grant, the failure is detected too late to preserve the leases of other nodes. */
 static void wait_for_lease(struct stage *s, uint8_t node)
 {
         instant before = cluster_promise(world_brain(s->w, node))->lease_end;
@@ -185,8 +193,9 @@ static void wait_for_lease(struct stage *s, uint8_t node)
                 stage_run(s, span_us(500));
 }
 
-/* One node misses some beats, which are repeated. All hear the next one at the same time even so: else that node would
- * refuse whom the others elect when the leader dies. */
+/* Makes one node miss some heartbeats, which the leader repeats. All nodes must still receive the next
+ * heartbeat at the same time. Otherwise that node would refuse to vote for the others' candidate when the
+ * leader fails. */
 static void cheap_and_beats_are_repeated(struct stage *s)
 {
         find_cheap(s);
@@ -200,7 +209,7 @@ static void cheap_and_beats_are_repeated(struct stage *s)
                 stage_wait_some(s, span_ms(200));
         }
         expect_nothing_moved(s);
-        uint8_t lives = world_holder(s->w, 0) == leader; /* the group of the other node */
+        uint8_t lives = world_holder(s->w, 0) == leader; /* the group that is not on the leader */
         wait_for_lease(s, world_holder(s->w, lives));
         stage_wait_some(s, span_ms(90));
         world_power_off(s->w, leader);
@@ -208,7 +217,7 @@ static void cheap_and_beats_are_repeated(struct stage *s)
         expect_unheld_at_most(s, lives, SPAN_ZERO);
 }
 
-/* The yes to a candidate is lost, and said again at once. */
+/* Drops a vote for a candidate. The voter must repeat the vote immediately. */
 static void cheap_and_a_vote_is_lost(struct stage *s)
 {
         find_cheap(s);
@@ -228,7 +237,8 @@ static void cheap_and_a_vote_is_lost(struct stage *s)
         expect_unheld_at_most(s, g, SPAN_ZERO);
 }
 
-/* Longer than `dead`: no message proves anything, and none is answered because of that alone, time and again. */
+/* Tests a round trip that is longer than `dead`, so that no message proves that the peer is alive. The nodes
+ * must not keep replying to each other for that reason alone. */
 static void cheap_and_the_way_is_long(struct stage *s)
 {
         find_cheap(s);
@@ -238,7 +248,7 @@ static void cheap_and_the_way_is_long(struct stage *s)
         expect(s, world_said_most(s->w) < 130, "%u messages in a second", world_said_most(s->w));
 }
 
-/* --- files that name no times --- */
+/* --- Configurations that set no timing --- */
 
 static void unasked_and_nodes_apart(struct stage *s)
 {

@@ -1,4 +1,5 @@
-/* Two nodes and no third vote: what a weak arbiter can keep, and how a split ends. */
+/* Scenarios with a weak arbiter, mostly with two nodes. They test which guarantees still hold, and how the
+ * cluster recovers from split brain. */
 #include "stage.h"
 #include "world_arbiter.h"
 
@@ -21,7 +22,8 @@ static void power_cut(struct stage *s)
                     "is unreachable and its permission to run groups has expired; starting failover");
 }
 
-/* The inner links break for good: both run both, as was admitted; healed, each has what it had, unbroken. */
+/* Cuts all heartbeat links, so that both nodes run both groups, as a weak arbiter permits. After the
+ * partition, each node must keep its original group without interruption. */
 static void split_heals(struct stage *s)
 {
         struct epoch before[2] = {world_epoch(s->w, 0, 0), world_epoch(s->w, 1, 1)};
@@ -38,7 +40,7 @@ static void split_heals(struct stage *s)
                 expect_unheld_at_most(s, g, SPAN_ZERO);
                 expect(s, epoch_equal(world_epoch(s->w, g, g), before[g]),
                        "group%u was stopped on the node that had it before the split", g);
-                /* three seconds of split, half a second until it began, and the end of it */
+                /* The partition lasts 3 s. Split brain begins after 0.5 s, and takes a moment to resolve. */
                 expect(s, world_both_held(s->w, g).us < span_ms(2800).us,
                        "group%u: two owners after the heal", g);
         }
@@ -55,8 +57,8 @@ static void split_heals_twice(struct stage *s)
         }
 }
 
-/* Who leads after the heal was elected after it, so that its document is not committed when it has to mend.
- */
+/* Ends a partition so that the leader is elected afterwards. The leader must resolve the split brain before
+ * its version of the replicated state is committed. */
 static void split_heals_under_a_new_leader(struct stage *s)
 {
         world_isolate(s->w, 0, true);
@@ -72,8 +74,9 @@ static void split_heals_under_a_new_leader(struct stage *s)
                 expect_unheld_at_most(s, g, span_ms(500));
 }
 
-/* Who has the newer document is elected anew as the split ends. Its document is not committed, and would make the other
- * let go of what that had before: so it is withheld, and mended first. */
+/* Ends a partition just as the node with the newer replicated state is elected again. Its version is not
+ * committed, and would make the peer stop the group that the peer had before the partition. The leader must
+ * therefore correct the version before sending it. */
 static void split_heals_as_a_core_starts(struct stage *s)
 {
         struct epoch before[2] = {world_epoch(s->w, 0, 0), world_epoch(s->w, 1, 1)};
@@ -96,13 +99,13 @@ static void split_heals_as_a_core_starts(struct stage *s)
         }
 }
 
-/* The one with the newer document cannot lead, since it leaves: it hands the document over (rule 7; seed
- * 35981). */
+/* Tests rule 7. The node with the newer replicated state cannot become the leader because it is shutting
+ * down, so it passes that state on. Found by seed 35981. */
 static void split_heals_and_the_newer_leaves(struct stage *s)
 {
         world_isolate(s->w, 0, true);
         stage_run(s, span_ms(50));
-        world_kill_core(s->w, 0, span_ms(20)); /* elected again, alone: both lead in one term */
+        world_kill_core(s->w, 0, span_ms(20)); /* node 0 is elected alone, so one term has two leaders */
         stage_run(s, span_s(3));
         world_kill_core(s->w, 1, span_ms(200));
         stage_run(s, span_ms(195));
@@ -116,7 +119,8 @@ static void split_heals_and_the_newer_leaves(struct stage *s)
         expect_holder(s, 1, 0);
 }
 
-/* Two halves of four; the newer document's owner dies, the owner from before is alive and holds it still. */
+/* Splits four nodes into halves. The owner according to the newer replicated state fails, while the original
+ * owner still holds the group. */
 static void halves_heal_without_the_newer_owner(struct stage *s)
 {
         for (uint8_t a = 0; a < 4; a += 3)
@@ -152,7 +156,8 @@ static void halves_stop_without_a_tiebreaker(struct stage *s)
         expect_holder(s, 0, 1);
 }
 
-/* The address answers on the outer network: the other lives, and keeps what it has. */
+/* Tests a partition in which the address probe is answered on the service network. Each node thus finds that
+ * its peer is running, and leaves the peer's group alone. */
 static void probe_refused(struct stage *s)
 {
         struct epoch before[2] = {world_epoch(s->w, 0, 0), world_epoch(s->w, 1, 1)};
@@ -172,7 +177,8 @@ static void probe_refused(struct stage *s)
         expect_told(s, world_story(s->w), "another host uses the group's address");
 }
 
-/* The holder really dies after a refusal: it is asked again, and taken. */
+/* Powers off the holder after its address has answered a probe. The probe must be repeated, and the group
+ * taken over. */
 static void refused_then_gone(struct stage *s)
 {
         world_refuse_probe(s->w, true);
@@ -184,7 +190,8 @@ static void refused_then_gone(struct stage *s)
         expect_holder(s, 1, 1);
 }
 
-/* One direction only: who is heard is alive, and a weak vote never outvotes the living. */
+/* Cuts the links in one direction. A node that is heard is alive, and a weak arbiter must never outvote such
+ * a node. */
 static void one_way(struct stage *s)
 {
         uint8_t deaf = (uint8_t)(s->seed % 2);
@@ -203,7 +210,8 @@ static void one_way(struct stage *s)
                 expect(s, world_both_held(s->w, g).us == 0, "two held group%u when it healed", g);
 }
 
-/* One stands still just after the other did, for less than dead: a split in time (seed 31700). */
+/* Pauses one node just after the other has resumed, for less than `dead`. This has the effect of a partition
+ * without any network fault. Found by seed 31700. */
 static void still_one_after_the_other(struct stage *s)
 {
         world_pause_core(s->w, 0, span_ms(660));

@@ -1,7 +1,8 @@
-/* Plays of data that was restored or replaced: K7 of docs/rules.md. */
+/* Scenarios in which a node's data is restored or replaced (rule K7 of docs/rules.md). */
 #include "stage_copies.h"
 
-/* K7: a backup of the data is not the data, though the set has not changed since. */
+/* Tests K7. Data from a backup is not up to date, even if the synchronous set has not changed since the
+ * backup. */
 static void backup_is_put_back(struct stage *s)
 {
         world_keep_copy(s->w, 1);
@@ -17,12 +18,12 @@ static void backup_is_put_back(struct stage *s)
         expect(s, world_holder(s->w, 0) != NODE_NONE, "nobody has it");
         expect_current(s, 6);
         world_power_on(s->w, 0);
-        stage_run(s, span_s(20)); /* it has much to catch up with */
+        stage_run(s, span_s(20)); /* node 0 has many writes to catch up on */
         expect_current(s, 7);
 }
 
-/* Out of the set, the last node comes into it again, and dies before it has on disk that it has joined. Its data is
- * replaced, by a backup or by nothing. */
+/* Makes the last node leave and rejoin the synchronous set, and powers it off before it has saved the join.
+ * Its data is then restored from a backup, or deleted if `nothing` is set. */
 static void joins_and_is_replaced(struct stage *s, uint8_t node, bool nothing)
 {
         uint64_t all = (2U << node) - 1;
@@ -36,14 +37,15 @@ static void joins_and_is_replaced(struct stage *s, uint8_t node, bool nothing)
                 stage_run(s, span_us(100));
         expect_current(s, all);
         world_disk(s->w, node, span_ms(500), false);
-        stage_run(s, span_ms(15)); /* the others commit it */
+        stage_run(s, span_ms(15)); /* the other nodes commit the join */
         world_power_off(s->w, node);
         expect(s, world_restore_copy(s->w, node, nothing), "nothing is replaced");
         world_disk(s->w, node, SPAN_ZERO, false);
 }
 
-/* K7: by its own document it was out of the set, and so it may be marked anew once it is in; but it has been in
- * before. */
+/* Tests K7. The node's own replicated state shows it outside the synchronous set, so a later join would allow
+ * it to write a new marker. However, the node's membership in the set dates from before its data was
+ * replaced. */
 static void replaced_as_it_joined(struct stage *s)
 {
         joins_and_is_replaced(s, 2, true);
@@ -53,8 +55,8 @@ static void replaced_as_it_joined(struct stage *s)
         expect_current(s, 7);
 }
 
-/* K7: the same, and a leader that is cut off tells it alone that it is to leave the set. That leader dies, and nobody
- * has ever been told. */
+/* Tests K7 like replaced_as_it_joined(). In addition, an isolated leader tells only this node that it is
+ * removed from the synchronous set. That leader then fails, so the removal is never committed. */
 static void asked_out_in_vain(struct stage *s)
 {
         joins_and_is_replaced(s, 4, false);
@@ -86,8 +88,9 @@ static void asked_out_in_vain(struct stage *s)
         expect_writes(s, span_ms(100));
 }
 
-/* Only beta has the newest writes, and is off: a person has chosen what alpha has. Its database leads at once, and the
- * rest of its group takes five seconds to start: so long the document says what was chosen. */
+/* Makes an operator accept alpha's data while beta, the only node with the newest writes, is off. The
+ * database on alpha becomes the primary at once, but the rest of the group takes five seconds to start. The
+ * replicated state records the operator's choice for that long. */
 static void choose_what_alpha_has(struct stage *s)
 {
         world_keep_copy(s->w, 0);
@@ -116,8 +119,8 @@ static void join_engines(struct stage *s)
                 world_part_engines(s->w, i, (uint8_t)((i + 1) % 3), false);
 }
 
-/* K7: its disk was full from then on, and knows of nothing that came after. A backup is put back: by its own document
- * that is what was chosen. */
+/* Tests K7. After the operator's choice, alpha's disk is full, so alpha saves no later version. Its data is
+ * then restored from a backup, and its own replicated state still describes that data as chosen. */
 static void restored_beside_an_old_choice(struct stage *s)
 {
         choose_what_alpha_has(s);
@@ -144,7 +147,8 @@ static void restored_beside_an_old_choice(struct stage *s)
         expect_writes(s, span_ms(100));
 }
 
-/* K7: another copy has joined what was chosen. From then on that is not whatever alpha has. */
+/* Tests K7. Once a replica has joined the chosen primary, the choice no longer applies to whatever data alpha
+ * has. */
 static void restored_after_the_choice(struct stage *s)
 {
         choose_what_alpha_has(s);

@@ -53,7 +53,7 @@ static void asynchronous_replica_fails(struct stage *s)
         expect_writes(s, span_ms(100));
 }
 
-/* The primary fails while beta is not synchronous. */
+/* Makes the primary fail while beta is not synchronous, so that an operator has to promote gamma. */
 static void operator_promotes(struct stage *s, const char *reason)
 {
         stage_move(s, 0, GAMMA);

@@ -1,17 +1,18 @@
-/* Plays built for rules whose removal random schedules do not find: each needs several things in one order
- * within a few milliseconds (tests/rules/README.md). */
+/* Scenarios for rules whose removal random schedules do not detect. Each needs several events in a particular
+ * order within a few milliseconds (tests/rules/README.md). */
 #include "stage.h"
 
-/* Rule 1: the vote that is told is on disk. The voter's disk is slow; it dies before the vote is there, is
- * back, and knows nothing of it when another asks in the same term. */
+/* Tests rule 1: a vote is on disk before it is sent. The voter's disk is slow, and the voter loses power
+ * before the vote is saved. After the reboot, it does not remember the vote when another candidate asks in
+ * the same term. */
 static void vote_lost_with_its_disk(struct stage *s)
 {
         expect(s, world_leader(s->w) == 0, "node 0 does not lead");
         world_disk(s->w, 1, span_ms(400), false);
         world_isolate(s->w, 2, true);
         stage_wait_some(s, span_ms(200));
-        world_kill_core(s->w, 0, span_ms(1)); /* asks for a new term at once */
-        stage_run(s, span_ms(180));           /* what is told is told with the next heartbeat */
+        world_kill_core(s->w, 0, span_ms(1)); /* the new core starts an election at once */
+        stage_run(s, span_ms(180));           /* a vote would be sent with the next heartbeat */
         world_power_off(s->w, 1);
         world_cut_pair(s->w, 0, 1, true);
         world_cut_pair(s->w, 1, 2, false);
@@ -23,13 +24,14 @@ static void vote_lost_with_its_disk(struct stage *s)
         expect_settles(s, span_s(5));
 }
 
-/* Rule 1: who has just started may have answered a leader until then. */
+/* Tests rule 1. A node that has just started must assume that it acknowledged a leader right before its
+ * start. */
 static void voter_reboots_and_votes(struct stage *s)
 {
         expect(s, world_leader(s->w) == 0, "node 0 does not lead");
         stage_wait_some(s, span_ms(100));
         world_cut_pair(s->w, 0, 2, true);
-        stage_run(s, span_ms(260)); /* 2 asks for votes, in vain: 1 hears the leader */
+        stage_run(s, span_ms(260)); /* node 2 requests votes in vain, as node 1 hears the leader */
         world_power_off(s->w, 1);
         stage_run(s, span_ms(2));
         world_cut_pair(s->w, 0, 1, true);
@@ -40,20 +42,22 @@ static void voter_reboots_and_votes(struct stage *s)
         expect_settles(s, span_s(5));
 }
 
-/* Rule 5, and what the file no longer names: it is let go of, not forgotten (seed 300). */
+/* Tests rule 5. A held group that is missing from the new core's configuration must be released, not
+ * forgotten. Found by seed 300. */
 static void group_vanishes_from_the_file(struct stage *s)
 {
         stage_wait_some(s, span_ms(100));
         world_configure(s->w, 1, 4, false);
         world_kill_core(s->w, 1, span_ms(20));
         stage_run(s, span_s(1));
-        world_configure(s->w, 1, 0, true); /* and is back: it must not pass for one that was never held */
+        world_configure(s->w, 1, 0, true); /* the restored group must not appear as never held */
         stage_run(s, span_s(3));
         expect_settles(s, span_s(5));
         expect(s, world_both_held(s->w, 1).us == 0, "two held group1");
 }
 
-/* The same, and no file names it there again: once the supervisor has let go, that is said. */
+/* Like group_vanishes_from_the_file(), but the group does not return to the node's configuration. The node
+ * must report the release once the supervisor has stopped the group. */
 static void group_stays_out_of_the_file(struct stage *s)
 {
         stage_wait_some(s, span_ms(100));
@@ -65,8 +69,8 @@ static void group_stays_out_of_the_file(struct stage *s)
         expect(s, world_both_held(s->w, 1).us == 0, "two held group1");
 }
 
-/* havend itself is started anew with such a file: what it does not name it cannot stop, so nobody else
- * begins. */
+/* Restarts havend with a configuration that lacks the running group. havend cannot stop a group that it does
+ * not know, so no other node may start the group. */
 static void start_with_a_file_without_the_group(struct stage *s)
 {
         stage_wait_some(s, span_ms(100));
@@ -95,8 +99,8 @@ static void next_core_is_the_first_to_name(struct stage *s)
         expect_settles(s, span_s(5));
 }
 
-/* Both heard that it was released, then are cut apart: each could give it to itself (seed 356 with --data).
- */
+/* Partitions two nodes that both know that the group was released, so that each could assign the group to
+ * itself. Found by seed 356 with --data. */
 static void released_data_of_a_split_pair(struct stage *s)
 {
         stage_order(s, ORDER_STOP, 0, NODE_NONE, SPAN_ZERO);
@@ -111,7 +115,7 @@ static void released_data_of_a_split_pair(struct stage *s)
         expect_settles(s, span_s(5));
 }
 
-/* The time left of a standby goes on under the next leader. */
+/* Checks that the remaining time of a standby period carries over to the next leader. */
 static void standby_outlives_leaders(struct stage *s)
 {
         stage_order(s, ORDER_STANDBY, 0, 2, span_s(20));

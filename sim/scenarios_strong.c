@@ -1,10 +1,12 @@
-/* Three and five nodes: a majority decides, and no schedule may ever show two owners. */
+/* Scenarios with three or five nodes. A majority decides, so a group must never have two owners. */
 #include "stage.h"
 
-/* The time to take from a silent node: dead by a slow clock, the detection's tick, the start. */
+/* The limit for a failover from a silent node: `dead` on a slow clock, plus the detection interval and the
+ * start. */
 #define TAKEN_WITHIN span_ms(560)
 
-/* It hears nobody, or nobody hears it; what it knows grows old; then it is back with that. */
+/* Cuts either all incoming or all outgoing links of node 0. Its replicated state becomes outdated, and the
+ * node then returns with that state. */
 static void one_way_cut(struct stage *s)
 {
         bool deaf = s->seed % 2;
@@ -14,7 +16,8 @@ static void one_way_cut(struct stage *s)
                 for (uint8_t l = 0; l < 2; l++)
                         world_cut(s->w, deaf ? other : 0, deaf ? 0 : other, l, true);
         stage_run(s, span_ms(1500));
-        /* a leader that still is heard keeps the promises made to it alive, until it steps down after dead */
+        /* While the other nodes still hear the leader, they keep supporting it until it steps down after
+         * `dead`. */
         expect_unheld_at_most(s, 0, deaf ? span_ms(700) : TAKEN_WITHIN);
         expect(s, world_holder(s->w, 0) != 0, "the node that is cut off still holds group0");
         stage_move(s, 1, 2);
@@ -25,13 +28,14 @@ static void one_way_cut(struct stage *s)
         for (uint8_t i = 0; i < 3; i++)
                 expect(s, version_compare(cluster_document(world_brain(s->w, i))->version, newer) >= 0,
                        "node %u is left with an old document", i);
-        expect_holder(s, 0, 0); /* failback, once */
+        expect_holder(s, 0, 0); /* exactly one failback */
         expect_holder(s, 1, 2);
         expect(s, world_moves(s->w, 0) == 2, "group0 moved %u times", world_moves(s->w, 0));
         expect_unheld_at_most(s, 1, deaf ? span_ms(700) : span_ms(10));
 }
 
-/* Rule 12: what was released is not started again under the same epoch, whatever was forgotten. */
+/* Tests rule 12. A released group never restarts under the same epoch, even if a reboot has erased the record
+ * of the release. */
 static void released_then_rebooted(struct stage *s)
 {
         struct epoch before = world_epoch(s->w, 0, 0);
@@ -48,7 +52,8 @@ static void released_then_rebooted(struct stage *s)
                "group0 runs under an epoch that was over");
 }
 
-/* Rule 5: each core goes on from the ledger; a second kill right after the first changes nothing. */
+/* Tests rule 5. Each core continues from shared memory, so killing the core twice in quick succession changes
+ * nothing. */
 static void two_core_kills(struct stage *s)
 {
         world_kill_core(s->w, 0, span_ms(20));
@@ -62,7 +67,7 @@ static void two_core_kills(struct stage *s)
         }
 }
 
-/* 3, where the cores stay away so long that every lease runs out in between. */
+/* Like two_core_kills(), but the core stays down for so long that the leases expire in between. */
 static void two_long_core_kills(struct stage *s)
 {
         world_kill_core(s->w, 0, span_ms(300));
@@ -73,7 +78,8 @@ static void two_long_core_kills(struct stage *s)
         expect_settles(s, span_s(5));
 }
 
-/* Rule 5: what the killed cores had promised to the leader, they still have when they vote for another. */
+/* Tests rule 5. Restarted cores must honor their predecessors' promises to the leader when they vote for
+ * another node. */
 static void voters_killed(struct stage *s)
 {
         stage_wait_some(s, span_ms(100));
@@ -85,8 +91,8 @@ static void voters_killed(struct stage *s)
         expect(s, world_holder(s->w, 0) != 0, "cut off, it still holds group0");
 }
 
-/* Rule 5: a killed leader's core forgets whom it gave leases; that it led is what the next one knows. The
- * voter that elects it again was away and vouches for nothing. */
+/* Tests rule 5. The leader's new core does not know which leases were granted, only that the node was the
+ * leader. The voter that elects it again was cut off, and knows nothing of those leases. */
 static void leader_killed_between_voters(struct stage *s)
 {
         world_isolate(s->w, 1, true);
@@ -100,8 +106,8 @@ static void leader_killed_between_voters(struct stage *s)
         expect(s, world_holder(s->w, 2) != 2, "cut off, it still holds group2");
 }
 
-/* 4, where the one that is elected was away, so that only the resigned leader's vote can know of the lease.
- */
+/* Like leader_killed_between_voters(), but the leader resigns. Its successor was cut off, so only the former
+ * leader's vote can account for the granted lease. */
 static void leader_resigns_between_voters(struct stage *s)
 {
         world_isolate(s->w, 1, true);
@@ -115,7 +121,8 @@ static void leader_resigns_between_voters(struct stage *s)
         expect(s, world_holder(s->w, 2) != 2, "cut off, it still holds group2");
 }
 
-/* Rule 2: a leader that resigns and votes at once vouches for nothing it has just promised. */
+/* Tests rule 2. A leader that resigns and votes immediately must report that the leases that it granted may
+ * still be valid. */
 static void leader_steps_down(struct stage *s)
 {
         world_isolate(s->w, 2, true);
@@ -123,12 +130,12 @@ static void leader_steps_down(struct stage *s)
         world_leave(s->w, 0);
         stage_run(s, span_ms(1200));
         expect(s, world_holder(s->w, 2) != 2, "cut off, it still holds group2");
-        /* one of three is left: nobody may take */
+        /* Only one of the three nodes remains, so no failover is allowed. */
         world_isolate(s->w, 2, false);
         expect_settles(s, span_s(5));
 }
 
-/* The lease of an owner elsewhere is renewed before it runs out. */
+/* Powers off the leader. The new leader must renew the leases of the other owners before they expire. */
 static void leader_dies(struct stage *s)
 {
         expect(s, world_leader(s->w) == 0, "node 0 does not lead");
@@ -160,7 +167,7 @@ static void leader_core_killed(struct stage *s)
         }
 }
 
-/* Rule 16: one move at a time. */
+/* Tests rule 16: only one switchover of a group runs at a time. */
 static void move_retargeted(struct stage *s)
 {
         stage_move(s, 0, 1);
@@ -175,7 +182,7 @@ static void move_retargeted(struct stage *s)
         expect_holder(s, 0, 2);
 }
 
-/* Rules 12 and 18: nothing revives what the supervisor began to release. */
+/* Tests rules 12 and 18. An epoch that the supervisor has begun to release is never resumed. */
 static void supervisor_began(struct stage *s)
 {
         struct epoch before = world_epoch(s->w, 1, 1);
@@ -188,7 +195,7 @@ static void supervisor_began(struct stage *s)
                "the released epoch of group1 lives on");
 }
 
-/* Rule 14: the second owner's release does not pay what the first, frozen, owes. */
+/* Tests rule 14. A release by the second owner does not settle the debt of the first owner, which hangs. */
 static void frozen_owner(struct stage *s)
 {
         struct epoch owed = world_epoch(s->w, 0, 0);
@@ -212,12 +219,13 @@ static void frozen_owner(struct stage *s)
         expect(s, a->debt_count == 0, "a debt is left after its debtor answered");
 }
 
-/* Rule 15: data starts nowhere else without proof; the frozen owner's answer is one. */
+/* Tests rule 15. A group with exclusive data does not fail over without proof that the owner has stopped it.
+ * The reply of the owner after it resumes is such a proof. */
 static void frozen_owner_of_data(struct stage *s)
 {
         world_pause_machine(s->w, 0, span_s(4));
         stage_run(s, span_ms(3900));
-        expect_holder(s, 0, 0); /* what it was writing it may still write */
+        expect_holder(s, 0, 0); /* the hung owner may still write to the data */
         expect_told(
                 s, world_story(s->w),
                 "group-blocked group0: cannot start: the previously active node has not confirmed that it "
@@ -226,7 +234,7 @@ static void frozen_owner_of_data(struct stage *s)
         expect_settles(s, span_s(2));
 }
 
-/* Rule 11: what was said before the group was given proves nothing about it. */
+/* Tests rule 11. A report that was sent before the group was assigned is not a release of the group. */
 static void i_hold_nothing(struct stage *s)
 {
         world_delay(s->w, 1, 0, span_ms(10 * (int64_t)s->seed));
@@ -243,7 +251,7 @@ static void i_hold_nothing(struct stage *s)
         expect_settles(s, span_s(2));
 }
 
-/* Rule 6: who lost its state could vote twice in one term, so it does not vote. */
+/* Tests rule 6. A node that has lost its state could vote twice in one term, so it must not vote. */
 static void voter_lost_state(struct stage *s)
 {
         world_power_off(s->w, 1);
@@ -259,12 +267,13 @@ static void voter_lost_state(struct stage *s)
         expect_settles(s, span_s(5));
         expect_told(s, world_story(s->w), "right to vote was restored");
         stage_run(s, span_s(3));
-        world_power_off(s->w, 0); /* now its vote counts again */
+        world_power_off(s->w, 0); /* node 1's vote counts again */
         stage_run(s, span_s(1));
         expect_settles(s, span_ms(10));
 }
 
-/* 14, with an old file put back: its boots are behind what the others remember. */
+/* Like voter_lost_state(), but the state file is restored from a backup. Its boot count is lower than the one
+ * that the other nodes have recorded. */
 static void voter_with_old_state(struct stage *s)
 {
         world_keep_state(s->w, 1);
@@ -287,7 +296,7 @@ static void voter_with_old_state(struct stage *s)
         expect(s, world_holder(s->w, 1) != 1, "a node with an old state file took a group");
 }
 
-/* 14: its vote of before travels until after it was readmitted. */
+/* Like voter_lost_state(), but a vote from before the loss arrives only after the node's readmission. */
 static void vote_delayed_past_readmission(struct stage *s)
 {
         world_delay(s->w, 1, 2, span_ms(1500 + 40 * (int64_t)s->seed));
@@ -304,7 +313,8 @@ static void vote_delayed_past_readmission(struct stage *s)
         expect_settles(s, span_s(5));
 }
 
-/* Owner and leader count slowly, a voter fast; the owner asks when the leader has 1 ms left to give. */
+/* Tests the worst clock drift: the clocks of the owner and the leader are slow, and those of the other voters
+ * are fast. The owner requests a lease when only 1 ms of the leader's lease remains. */
 static void edge_of_lease(struct stage *s)
 {
         expect(s, world_leader(s->w) == 0, "node 0 does not lead");
@@ -313,7 +323,7 @@ static void edge_of_lease(struct stage *s)
                 for (uint8_t near = 0; near < 2; near++)
                         for (uint8_t far = 2; far < 5; far++)
                                 world_cut_pair(s->w, near, far, true);
-                /* the owner hears its leader late, so that what it asks comes late too */
+                /* Delaying the leader's messages also delays the owner's requests. */
                 world_delay(s->w, 0, 1, span_ms(phase * 10));
                 stage_run(s, span_s(2));
                 expect(s, world_holder(s->w, 1) >= 2, "the majority did not take group1");
@@ -328,7 +338,8 @@ static void edge_of_lease(struct stage *s)
         }
 }
 
-/* Rule 3: a leader that is not heard gives the lead away, a link in one direction blocks nobody for ever. */
+/* Tests rule 3. A leader that receives no acknowledgments steps down, so a one-way link cannot block
+ * elections indefinitely. */
 static void leader_unheard(struct stage *s)
 {
         for (uint8_t l = 0; l < 2; l++) {

@@ -1,4 +1,5 @@
-/* Two nodes and a witness: a third vote that is none of them, so no schedule may show two owners. */
+/* Scenarios with an even number of nodes and a witness. The witness is a strong arbiter, so a group must
+ * never have two owners. */
 #include "stage.h"
 
 #include "world_arbiter.h"
@@ -6,7 +7,7 @@
 
 #define TAKEN_WITHIN span_ms(570)
 
-/* How a split must end: one side has both groups, and it never lets go of what it had. */
+/* Checks the outcome of a partition: one node holds both groups, and its own group was never interrupted. */
 static void expect_one_side(struct stage *s)
 {
         uint8_t side = world_holder(s->w, 0);
@@ -33,8 +34,9 @@ static void restarted_in_a_split(struct stage *s)
         expect_one_side(s);
 }
 
-/* Rule 6: what a leader asked while the lease of before still lasted is no word of who needs no witness, when
- * it comes after the witness has forgotten whom it voted for meanwhile. */
+/* Tests rule 6. The old leader sends a request while its lease is still valid without the witness. The
+ * request arrives after the witness has voted for the other node and then lost its state. Such a request must
+ * not readmit the witness. */
 static void asked_before_it_forgot(struct stage *s)
 {
         uint8_t old = world_leader(s->w), next = !old;
@@ -53,15 +55,15 @@ static void asked_before_it_forgot(struct stage *s)
         witness_late(s->w, old, SPAN_ZERO);
         stage_run(s, span_s(2));
         for (uint8_t g = 0; g < 2; g++)
-                expect_holder(s, g, NODE_NONE); /* until they hear each other again */
+                expect_holder(s, g, NODE_NONE); /* until the nodes are connected again */
         world_cut_pair(s->w, 0, 1, false);
         stage_run(s, span_s(5));
         expect_settles(s, span_s(5));
         expect_told(s, world_story(s->w), "the arbiter (quorum tiebreaker) can vote again");
 }
 
-/* Rule 20: both start, hear nothing of each other, and ask for one term. What the first asks is late, so that
- * the second asks between its vote and its first renewal. */
+/* Tests rule 20. Both nodes start in a partition, and request a vote for the same term. The first node's
+ * requests are delayed, so that the second node asks between the first node's vote and its first renewal. */
 static void voted_already(struct stage *s)
 {
         for (uint8_t i = 0; i < 2; i++)
@@ -77,8 +79,9 @@ static void voted_already(struct stage *s)
         expect_holder(s, 1, side);
 }
 
-/* Rules 4 and 20: the leader's renewals come late, and the witness elects the other. What comes then of the
- * older term renews nothing, and who hears of a higher term leads no more. */
+/* Tests rules 4 and 20. The leader's renewals are delayed, so the witness elects the other node. A late
+ * request of the older term must not renew a lease, and the old leader must step down when it learns of the
+ * higher term. */
 static void renews_no_older_term(struct stage *s)
 {
         uint8_t old = world_leader(s->w), next = !old;
@@ -96,7 +99,8 @@ static void renews_no_older_term(struct stage *s)
         expect_settles(s, span_s(5));
 }
 
-/* Its disk answers late: it is asked again and again, and what it says counts from when it was asked. */
+/* Tests a witness with a slow disk. The node repeats its requests, and each reply counts from the time of its
+ * request. */
 static void slow(struct stage *s)
 {
         witness_slow(s->w, span_ms(60 + (int64_t)s->seed * 4));
@@ -105,13 +109,13 @@ static void slow(struct stage *s)
         stage_run(s, span_s(6));
         for (uint8_t g = 0; g < 2; g++)
                 expect_holder(s, g, 1);
-        witness_slow(s->w, span_s(2)); /* renewals alone are not written */
+        witness_slow(s->w, span_s(2)); /* plain renewals need no disk write */
         stage_run(s, span_s(3));
         for (uint8_t g = 0; g < 2; g++)
                 expect_holder(s, g, 1);
 }
 
-/* Half of four and the witness are a quorum, the other half is none. */
+/* Splits four nodes into halves. One half forms a quorum with the witness, and the other half has none. */
 static void four_split(struct stage *s)
 {
         stage_wait_some(s, span_ms(100));
@@ -120,7 +124,7 @@ static void four_split(struct stage *s)
                         world_cut_pair(s->w, near, far, true);
         stage_run(s, span_s(3));
         for (uint8_t g = 0; g < 2; g++)
-                expect_unheld_at_most(s, g, SPAN_ZERO); /* the leader's half goes on without a pause */
+                expect_unheld_at_most(s, g, SPAN_ZERO); /* the leader's half continues without interruption */
         expect(s, world_leader(s->w) < 2, "the leader's half does not lead");
 }
 

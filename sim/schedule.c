@@ -1,3 +1,5 @@
+/* Runs one random schedule: generates the cluster from the seed, injects faults, repairs them, and checks
+ * that the cluster recovers. */
 #include "schedule_inside.h"
 
 #include "world_arbiter.h"
@@ -7,13 +9,13 @@
 #include <stdarg.h>
 #include <string.h>
 
-/* Messages of one node to one peer in a second: in peace 30 with a heartbeat of 100 ms; all that a schedule
- * can heap upon each other stays far below this. */
+/* The limit for messages per second from one node to one peer. Normal operation with a heartbeat of 100 ms
+ * needs 30, and any combination of faults in a schedule stays far below the limit. */
 #define STORM 400
 
-#define CALM_EVERY 8 /* the calm at the end takes four times as long as all before it */
+#define CALM_EVERY 8 /* the final fault-free phase takes four times as long as the rest */
 
-/* --- the cluster --- */
+/* --- Generating the cluster --- */
 
 static const struct arbiter_model *arbiter_of(const struct schedule_options *o, uint64_t seed)
 {
@@ -24,7 +26,8 @@ static const struct arbiter_model *arbiter_of(const struct schedule_options *o, 
         return seed % (n + 1) == n ? NULL : arbiter_at(seed % (n + 1));
 }
 
-/* Small clusters more often: the large ones cost as much as their pairs. */
+/* Chooses the number of nodes. Small clusters are more likely, because the cost grows with the number of node
+ * pairs. */
 static uint8_t nodes_of(const struct schedule_options *o, uint64_t chance)
 {
         uint64_t sizes = (uint64_t)o->nodes_most - o->nodes + 1, least = sizes;
@@ -36,14 +39,15 @@ static uint8_t nodes_of(const struct schedule_options *o, uint64_t chance)
         return (uint8_t)((uint64_t)o->nodes + least);
 }
 
-/* Both sides of a split that a weak arbiter admits acknowledge writes: copies are not for those who have one.
- */
+/* Returns whether the cluster can have replicated data. A weak arbiter rules this out, because both sides of
+ * a partition would acknowledge writes. */
 static bool may_have_copies(const struct world_config *c)
 {
         return !c->data && (c->nodes % 2 || !c->arbiter || c->arbiter->kind == CLUSTER_ARBITER_STRONG);
 }
 
-/* As config_dead_least() has it, and less where it may be less. */
+/* Returns the lower limit for `dead` as config_dead_least() does. Half of the seeds use a lower limit where
+ * the configuration would allow one. */
 span schedule_pace_least(const struct world_config *c)
 {
         bool slow = c->copies || c->fence || c->watchdog.us || c->arbiter == &arbiter_disk ||
@@ -54,8 +58,7 @@ span schedule_pace_least(const struct world_config *c)
 
 static struct world_config make_config(const struct schedule_options *o, uint64_t seed, FILE *trace)
 {
-        uint64_t kind =
-                seed * 0x9e3779b97f4a7c15ULL >> 20; /* independent of what `seed % n` chooses elsewhere */
+        uint64_t kind = seed * 0x9e3779b97f4a7c15ULL >> 20; /* independent of the uses of `seed % n` */
         bool fast = kind % 16 == 3;
         struct world_config c = {
                 .seed = seed,
@@ -88,7 +91,7 @@ static struct world_config make_config(const struct schedule_options *o, uint64_
                 .trace = trace,
         };
 
-        /* slow disks, with timing of their own */
+        /* Some arbiter disks are slow, and have their own failure timeout. */
         if (c.arbiter == &arbiter_disk && kind % 5 < 3)
                 c.arbiter_dead = span_ms(kind % 5 ? 3000 : 1000);
         if (c.arbiter == &arbiter_fence) {
@@ -96,8 +99,8 @@ static struct world_config make_config(const struct schedule_options *o, uint64_
                 c.fence = true;
         }
         if (c.arbiter == &arbiter_disk && c.nodes > DISK_NODES_MAX)
-                c.nodes = DISK_NODES_MAX; /* its area has no room for more */
-        /* two nodes that are left can carry all of it */
+                c.nodes = DISK_NODES_MAX; /* the disk area has no room for more nodes */
+        /* Constraints need at least three nodes, so that two survivors can run all groups. */
         if (c.groups == 3 && c.nodes >= 3 && !c.data)
                 c.words = kind / 7 % 16;
         c.everywhere = c.groups > 1 && !c.words && kind / 17 % 3 == 0;
@@ -109,22 +112,23 @@ static struct world_config make_config(const struct schedule_options *o, uint64_
         }
         c.older = c.copies && kind / 29 % 8 == 0 ? kind / 31 : 0;
         if (kind / 37 % 4 == 0 && c.arbiter != &arbiter_fence) {
-                c.pace = span_ms(50); /* so that they change all the time */
+                c.pace = span_ms(50); /* short rounds, so that the timing changes often */
                 c.pace_least = schedule_pace_least(&c);
                 c.pace_unasked = kind / 43 % 2;
-                /* In so little time they do not find out what a link loses; and a weak arbiter believes in silence. */
+                /* Such short rounds cannot measure a link's loss rate, and a weak arbiter takes missed
+                 * heartbeats for a node failure. */
                 if (c.arbiter && c.arbiter->kind == CLUSTER_ARBITER_WEAK && c.loss > 0.02)
                         c.loss = 0.02;
         }
         c.locks = kind / 41 % 4 == 0;
-        if (c.copies) /* the only current copy may be where another has the room */
+        if (c.copies) /* a capacity or `apart` could bar the only up-to-date node */
                 c.words &= WORDS_WITH | WORDS_AFTER;
         if (o->dependents && c.everywhere)
                 c.instances = (uint8_t)(1 + kind / 59 % 2);
         else if (o->dependents && c.groups == 3)
                 c.words |= WORDS_AFTER | WORDS_RESTART;
         if (c.copies && c.arbiter && c.arbiter->kind == CLUSTER_ARBITER_WEAK)
-                c.arbiter = NULL; /* it has no vote beside an odd number, but while members change */
+                c.arbiter = NULL; /* it would get a vote during a membership change */
         return c;
 }
 
@@ -133,20 +137,20 @@ static bool has_third_vote(const struct schedule *s)
         return s->c.arbiter && (s->c.nodes % 2 == 0 || s->c.arbiter->odd);
 }
 
-/* Data may have to wait for who is dead; so does all under a fence arbiter, while devices work or fail, and a
- * node that starts alone waits for a person. */
+/* Returns whether a failover may legitimately be blocked. Exclusive data may have to wait for a failed node.
+ * With a fence arbiter, every group depends on fence devices that can fail, and a node that starts alone
+ * waits for an operator. */
 static bool must_wait(const struct schedule *s)
 {
         return s->c.data || s->c.arbiter == &arbiter_fence;
 }
 
-/* Those before the one that runs everywhere. */
+/* Returns the number of groups that have a single owner. They precede the `everywhere` group. */
 static uint8_t owned_groups(const struct schedule *s)
 {
         return (uint8_t)(s->c.groups - s->c.everywhere);
 }
 
-/* Whether so many nodes and the arbiter are a majority. */
 bool schedule_suffices(const struct schedule *s, unsigned nodes)
 {
         unsigned third = has_third_vote(s);
@@ -154,7 +158,7 @@ bool schedule_suffices(const struct schedule *s, unsigned nodes)
         return (nodes + third) * 2 > s->c.nodes + third;
 }
 
-/* --- and is mended --- */
+/* --- Repairing the faults --- */
 
 static void make_whole(struct schedule *s)
 {
@@ -178,7 +182,7 @@ static void make_whole(struct schedule *s)
                 if (s->members)
                         world_name_nodes(s->w, i, world_all_nodes(s->w));
         }
-        if (s->members) /* the level rises without whom nobody names */
+        if (s->members) /* the feature level can rise while a node is not a member */
                 world_upgrade_left_behind(s->w);
 }
 
@@ -192,7 +196,8 @@ static void order_and_wait(struct schedule *s, enum order_kind kind, uint8_t gro
         world_run(s->w, span_ms(200));
 }
 
-/* A group that runs cannot change how it spreads: it is stopped first, as the refusal says. */
+/* Repeats rejected reloads. The `everywhere` setting of a running group cannot change, so the group is
+ * stopped first, as the error message advises. */
 static void reload_what_was_refused(struct schedule *s)
 {
         for (uint8_t i = 0; i < s->c.nodes; i++) {
@@ -201,12 +206,12 @@ static void reload_what_was_refused(struct schedule *s)
                 order_and_wait(s, ORDER_STOP, (uint8_t)(s->c.groups - 1), NODE_NONE);
                 world_run(s->w, span_s(2));
                 world_configure(s->w, i, 0, true);
-                if (world_file_waits(s->w, i)) /* it holds what it cannot name: the next core can */
+                if (world_file_waits(s->w, i)) /* only a new core can load the file */
                         world_kill_core(s->w, i, span_ms(20));
         }
 }
 
-/* What operators ordered they take back, as far as the leader knows of it. */
+/* Reverts all operator commands that the leader knows of. */
 static void take_back_orders(struct schedule *s)
 {
         uint8_t leader = world_leader(s->w);
@@ -239,7 +244,7 @@ static void take_back_orders(struct schedule *s)
 static void switch_on(struct schedule *s)
 {
         for (uint8_t i = 0; i < s->c.nodes; i++) {
-                if (s->restore[i]) { /* haven init --force */
+                if (s->restore[i]) { /* simulates `haven init --force` */
                         world_power_off(s->w, i);
                         world_lose_state(s->w, i);
                         s->restore[i] = false;
@@ -257,7 +262,8 @@ static unsigned nodes_up(const struct schedule *s)
         return up;
 }
 
-/* Who alone has the newest writes is off, or lost them: then a person has to decide. */
+/* Returns whether the leader reports group0 as blocked. This happens if the only node with the newest writes
+ * is off or has lost them, and an operator has to decide. */
 static bool waits_for_a_copy(const struct schedule *s)
 {
         uint8_t leader = world_leader(s->w);
@@ -268,7 +274,8 @@ static bool waits_for_a_copy(const struct schedule *s)
                        GROUP_BLOCKED;
 }
 
-/* The same where nobody leads at this very moment: who loses much on its links has no lease now and then. */
+/* Like waits_for_a_copy(), but asks every node if there is no leader at the moment. With heavy packet loss,
+ * the leader is occasionally without a lease. */
 static bool somebody_waits_for_a_copy(const struct schedule *s)
 {
         char text[NOTE_TEXT];
@@ -282,8 +289,9 @@ static bool somebody_waits_for_a_copy(const struct schedule *s)
         return false;
 }
 
-/* The only current copy was replaced by a backup; or the only document that knew of it is gone with its
- * node's state, for which the fence arbiter has no other place. */
+/* Accepts the loss of writes, as an operator would, in the two cases in which this is legitimate. Either the
+ * only up-to-date data was replaced by a backup, or the only record of the synchronous set was lost with a
+ * node's state, of which the fence arbiter keeps no copy. */
 static void accept_loss(struct schedule *s)
 {
         bool lost = s->lost_copy || s->c.arbiter == &arbiter_fence;
@@ -305,7 +313,7 @@ static bool files_wait(const struct schedule *s)
 static bool recovers(struct schedule *s, int tries)
 {
         for (int i = 0; i < tries; i++) {
-                make_whole(s); /* what a node was told while it stood still, it did not hear */
+                make_whole(s); /* repeated, as a paused node misses some repairs */
                 reload_what_was_refused(s);
                 take_back_orders(s);
                 if (nodes_up(s) == s->c.nodes)
@@ -316,7 +324,7 @@ static bool recovers(struct schedule *s, int tries)
         return false;
 }
 
-/* --- what must hold --- */
+/* --- Checks --- */
 
 static void found(struct schedule *s, enum violation v, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
@@ -331,7 +339,7 @@ static void found(struct schedule *s, enum violation v, const char *format, ...)
         world_found(s->w, v, text);
 }
 
-/* How each node explains where each group is, for who reads the story. */
+/* Adds each node's explanation of each group's placement to the trace. */
 static void explain(const struct schedule *s)
 {
         char text[4096];
@@ -346,8 +354,9 @@ static void explain(const struct schedule *s)
                 }
 }
 
-/* What runs everywhere in some files and on one node in others: who is dead may run the one or hold the
- * other. */
+/* Returns whether the last group's `everywhere` setting differs between the replicated state and the default
+ * configuration. The change must then wait for failed nodes, which might run the group under either
+ * setting. */
 static bool spread_changes(const struct schedule *s)
 {
         uint8_t leader = world_leader(s->w);
@@ -358,21 +367,23 @@ static bool spread_changes(const struct schedule *s)
         return a && a->spread != (s->c.everywhere ? GROUP_EVERYWHERE : GROUP_ON_ONE);
 }
 
-/* An exchange with etcd is four packets of a connection: with a fifth of them lost few end within a lease. */
+/* Returns whether packet loss makes etcd unusable while its vote is needed. An exchange with etcd takes four
+ * packets, and with 20% loss few exchanges complete within a lease. */
 static bool drowns(const struct schedule *s)
 {
         return s->c.arbiter == &arbiter_etcd && s->c.loss > 0.1 && nodes_up(s) < s->c.nodes;
 }
 
-/* I2 among those that are up, the dead left dead: whoever can take over has to. */
+/* Checks I2 for the nodes that are up, while the failed nodes stay off. If the survivors can take over, they
+ * must. */
 static void survivors_recover(struct schedule *s)
 {
         make_whole(s);
-        world_run(s->w, span_ms(s->c.data ? 9000 : 2500)); /* who stood still goes on, who leaves has left */
+        world_run(s->w, span_ms(s->c.data ? 9000 : 2500)); /* pauses and shutdowns end */
         if (!schedule_suffices(s, nodes_up(s)) || must_wait(s) || drowns(s) || s->lost_state || s->members)
                 return;
         if (!recovers(s, 4) && schedule_suffices(s, nodes_up(s)) && !somebody_waits_for_a_copy(s) &&
-            !spread_changes(s)) { /* who left could not stop something for a while */
+            !spread_changes(s)) { /* check the quorum again, as a node may have finished a slow shutdown */
                 explain(s);
                 found(s, VIOLATION_NO_OWNER, "not every group is held a minute after the survivors are well");
         }
@@ -382,9 +393,9 @@ static void all_recover(struct schedule *s)
 {
         switch_on(s);
         world_run(s->w, span_ms(2500));
-        switch_on(s); /* who was told to leave while it stood still has left by now */
+        switch_on(s); /* a node that was told to leave while paused has left by now */
         bool well = recovers(s, 8);
-        if (!well && nodes_up(s) < s->c.nodes) { /* or has only now, for it had to wait for the others */
+        if (!well && nodes_up(s) < s->c.nodes) { /* a node had to wait for the others before leaving */
                 switch_on(s);
                 well = recovers(s, 8);
         }
@@ -394,14 +405,15 @@ static void all_recover(struct schedule *s)
                 return;
         }
         for (int i = 0; i < 40 && !world_keeps_company(s->w); i++)
-                world_run(s->w, span_s(1)); /* failback may be due */
+                world_run(s->w, span_s(1)); /* a failback may be pending */
         if (!world_keeps_company(s->w)) {
                 explain(s);
                 found(s, VIOLATION_COMPANY, "not together, apart or within capacity when all is well");
         }
 }
 
-/* Who was away for long catches up but slowly while the other is written, and then its group comes home. */
+/* Waits until the synchronous sets are complete. A replica that was off for long catches up slowly while the
+ * primary is being written, and a failback may follow. */
 static void copies_come_level(struct schedule *s)
 {
         if (world_copies_are_level(s->w))
@@ -411,12 +423,13 @@ static void copies_come_level(struct schedule *s)
         world_run(s->w, span_s(10));
 }
 
-/* Failback may still be due, after ten minutes of which each loss counted: half a minute at most. */
+/* Checks that no group moves while there are no faults. First waits for pending failbacks, which recent node
+ * failures (those of the last ten minutes) can delay by up to 30 s. */
 static void nothing_moves(struct schedule *s)
 {
         world_run(s->w, span_s(12));
-        switch_on(s);        /* who was told to leave and could not stop what it ran has left by now */
-        take_back_orders(s); /* and what was ordered while nobody led is known */
+        switch_on(s);        /* a node whose shutdown was stuck on a stop has left by now */
+        take_back_orders(s); /* commands issued without a leader are known by now */
         world_run(s->w, span_s(40));
         copies_come_level(s);
         if (!s->c.pace.us && !world_has_timing(s->w, 0))
@@ -442,8 +455,8 @@ static span takeover_bound(const struct schedule *s)
         span dead = chosen ? cluster_timing(world_brain(s->w, leader)).dead : s->c.dead;
         span heartbeat = chosen ? cluster_timing(world_brain(s->w, leader)).heartbeat : SPAN_ZERO;
 
-        /* dead by a slow clock, a heartbeat that was just due, a leader's election and two versions on disk
-         */
+        /* The bound is `dead` on a slow clock, one heartbeat interval, a leader election and two saved
+         * versions. */
         return span_us(dead.us * 105 / 100 + span_max(heartbeat, s->c.heartbeat).us + 3 * s->c.save_max.us +
                        span_ms(10).us + (has_third_vote(s) ? s->c.arbiter->slower.us : 0) +
                        (s->c.engines_slow ? 300000 : 0));
@@ -471,7 +484,7 @@ static int64_t takeover(struct schedule *s, uint8_t group)
         return took;
 }
 
-/* Who is back runs it, and the others go on. */
+/* Checks that the returning nodes start the `everywhere` group, and that the other nodes keep running it. */
 static void rejoin_everywhere(struct schedule *s, unsigned were_off)
 {
         uint8_t g = owned_groups(s);
@@ -484,7 +497,7 @@ static void rejoin_everywhere(struct schedule *s, unsigned were_off)
                       world_moves(s->w, g), were_off);
 }
 
-/* I4: who is back disturbs nobody; what returns to it by failback is handed over. */
+/* Checks I4: a returning node disturbs no group. A failback to the node must be a regular switchover. */
 static void rejoin(struct schedule *s)
 {
         unsigned were_off = s->c.nodes - nodes_up(s);
@@ -554,7 +567,7 @@ static void trouble_begins(struct schedule *s)
         }
         for (uint8_t g = 0; g < owned_groups(s); g++)
                 moves += world_moves(s->w, g);
-        /* each fault, and each flap, has a reason to move each group twice: there and back */
+        /* Each fault and each flap may move every group twice: away and back. */
         if (moves - before > owned_groups(s) * 2 * (s->faults + 12 * s->flaps + 2))
                 found(s, VIOLATION_MOVED, "%u moves for %u faults", moves - before, s->faults);
 }
@@ -612,16 +625,17 @@ struct schedule_result schedule_run(const struct schedule_options *o, uint64_t s
         if (o->quiet) {
                 world_run(s.w, span_s(3600));
         } else if (o->jitter) {
-                world_run(s.w, span_s(2)); /* failback */
+                world_run(s.w, span_s(2)); /* waits for failbacks */
                 schedule_jitter(&s, span_s(600));
         } else {
                 if (s.c.pace.us)
-                        world_run(s.w, span_s(5)); /* as fast as they can be */
+                        world_run(s.w, span_s(5)); /* lets the tuning reach the shortest timeout */
                 trouble_begins(&s);
                 survivors_recover(&s);
                 all_recover(&s);
                 moves = moves_of(&s);
-                if (seed % CALM_EVERY == 0 && !s.c.words) { /* for its bounds, each group is alone */
+                /* the time limits assume no placement constraints */
+                if (seed % CALM_EVERY == 0 && !s.c.words) {
                         world_calm(s.w);
                         nothing_moves(&s);
                         took = takeover(&s, (uint8_t)world_random(s.w, owned_groups(&s)));

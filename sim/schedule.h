@@ -1,47 +1,51 @@
-/* schedule.h - a schedule: one seed makes up a cluster, its network, and what goes wrong in it; the
- * invariants are held against it.
+/* Random fault schedules. From one seed, a schedule generates a cluster, its network and a sequence of
+ * faults, and checks the invariants (see world.h) against the resulting run. main.c runs one schedule per
+ * seed.
  *
- * First everything goes wrong at once for a while (I1, I3, storm: at each step). Then the survivors alone
- * must recover, then, repaired, all (I2). Then, with every eighth seed, in calm: nothing moves by itself; an
- * owner's power is cut and the time to the takeover measured; it comes back and disturbs nobody (I4, I5). */
+ * A schedule has these phases:
+ *
+ *  1. Many faults occur together. I1, I3 and the message rate are monitored throughout.
+ *  2. The surviving nodes must recover alone, and then all nodes must recover after a repair (I2).
+ *  3. With every eighth seed, a phase without faults follows, in which no group may move. An owner then loses
+ *     power, and the failover time is measured. The node's return must not disturb any group (I4, I5). */
 #pragma once
 
 #include "world.h"
 
 struct schedule_options {
-        int nodes, nodes_most;               /* from and to, in turn by the seed */
-        const struct arbiter_model *arbiter; /* NULL: none at all */
-        bool every_arbiter;                  /* in turn by the seed */
-        bool data;                           /* groups are exclusive in their data */
-        bool copies;                         /* group0 has copies wherever that can be */
+        int nodes, nodes_most;               /* range of cluster sizes, from which the seed chooses */
+        const struct arbiter_model *arbiter; /* NULL: no arbiter */
+        bool every_arbiter;                  /* the seed chooses the arbiter */
+        bool data;                           /* the groups have exclusive data */
+        bool copies;                         /* group0 has replicated data wherever that is possible */
         bool replicas;    /* with asynchronous replicas, replicas that are never promoted, and strict mode */
         bool dependents;  /* with the settings `restart-with` or `instances` */
-        bool migration;   /* group0 is migrated live, and often */
+        bool migration;   /* group0 is migrated live frequently */
         bool detach;      /* operators detach nodes */
-        bool maintenance; /* of single groups and nodes */
-        bool jitter;      /* nothing goes wrong, but machines wake late, as measured ones do */
-        bool fixed;       /* then they keep heartbeat and dead, instead of choosing them */
-        bool quiet;       /* nothing goes wrong: an hour of peace, for measuring speed */
+        bool maintenance; /* with maintenance of single groups and nodes */
+        bool jitter;      /* no faults, but recorded scheduling delays (jitter.h) */
+        bool fixed;       /* with `jitter`: fixed timing instead of automatic tuning */
+        bool quiet;       /* one hour without faults, to measure the simulator's speed */
 };
 
 struct schedule_result {
         bool failed;
         bool violated[VIOLATION_COUNT];
-        char text[320]; /* what was violated first */
+        char text[320]; /* description of the first violation */
         uint8_t nodes;
         const char *arbiter;
         int64_t virtual_us;
         uint64_t steps;
         uint32_t moves;
         uint32_t takeovers;
-        bool admitted;       /* two owners that a weak arbiter cannot prevent, */
-        int64_t admitted_us; /* for at most so long at once */
-        int64_t takeover_us; /* of the one that was measured; -1: none was */
+        bool admitted;       /* a split brain occurred that a weak arbiter cannot prevent */
+        int64_t admitted_us; /* duration of the longest such split brain */
+        int64_t takeover_us; /* the measured failover time; -1: not measured */
         uint32_t said_most;
-        uint32_t needless;   /* --jitter: changes of holder, */
-        int64_t needless_us; /* and for so long some group had none */
-        int64_t dead_us;     /* in force at the end */
+        uint32_t needless;   /* with --jitter: changes of holder */
+        int64_t needless_us; /* with --jitter: total time that groups had no holder */
+        int64_t dead_us;     /* the failure timeout in effect at the end */
 };
 
-/* The story of it goes to `trace`, if that is not NULL. */
+/* Runs the schedule for `seed`. Writes a detailed trace to `trace`, unless it is NULL. */
 struct schedule_result schedule_run(const struct schedule_options *o, uint64_t seed, FILE *trace);

@@ -1,4 +1,4 @@
-/* What goes wrong in a schedule. */
+/* Chooses and injects the random faults and operator commands of a schedule. */
 #include "schedule_inside.h"
 
 void schedule_order(struct schedule *s, uint8_t by, enum order_kind kind, uint8_t group, uint8_t node,
@@ -30,7 +30,7 @@ static void any_order(struct schedule *s, uint8_t by, uint8_t node)
                 if (s->c.fence)
                         schedule_order(s, by, ORDER_FENCE, group, node, SPAN_ZERO);
                 break;
-        case 8: /* a person who says so of a machine that runs is outside of every promise */
+        case 8: /* no guarantee covers a false confirmation for a running machine */
                 if (!world_up(s->w, node))
                         schedule_order(s, by, ORDER_CONFIRM_OFF, group, node, SPAN_ZERO);
                 break;
@@ -40,7 +40,7 @@ static void any_order(struct schedule *s, uint8_t by, uint8_t node)
         }
 }
 
-/* Two sides that do not hear each other, of any sizes. */
+/* Splits the nodes into two sides of random size that cannot reach each other. */
 static void partition(struct schedule *s)
 {
         uint64_t side = 0;
@@ -52,7 +52,7 @@ static void partition(struct schedule *s)
                         world_cut_pair(s->w, i, j, (side >> i & 1) != (side >> j & 1));
 }
 
-/* Some hear some, on some links, one way or the other. */
+/* Cuts a random subset of the links, independently in each direction. */
 static void partial_partition(struct schedule *s)
 {
         for (uint8_t i = 0; i < s->c.nodes; i++)
@@ -102,12 +102,12 @@ static void machine_fault(struct schedule *s, uint8_t node)
         }
 }
 
-/* Of more than one, or one of a pair without a third vote, a majority's memory may be gone: that waits for an
- * operator. */
+/* Returns whether the node may lose its state. A second loss, or a loss in a pair without an arbiter, could
+ * erase the state of a majority, which only an operator can repair. */
 static bool may_lose_state(const struct schedule *s, uint8_t node)
 {
         return !s->lost_state && !world_up(s->w, node) && schedule_suffices(s, s->c.nodes - 1U) &&
-               (!s->members || s->c.nodes > 3); /* a majority too while one is out of the files */
+               (!s->members || s->c.nodes > 3); /* a majority must remain while one node is removed */
 }
 
 static void disk_fault(struct schedule *s, uint8_t node)
@@ -133,7 +133,8 @@ static void disk_fault(struct schedule *s, uint8_t node)
         }
 }
 
-/* One backup in a schedule: the last current copy could be another's. */
+/* Injects a database fault. Data is restored at most once per schedule, because a second restore could
+ * destroy the last up-to-date copy. */
 static void copy_fault(struct schedule *s, uint8_t node, uint8_t other)
 {
         struct world *w = s->w;
@@ -177,7 +178,8 @@ static void service_fault(struct schedule *s, uint8_t node)
         }
 }
 
-/* One node at a time is taken out of the files, and put in again, of all or of some, dead or alive. */
+/* Removes one node at a time from the configuration, or adds it again. The change reaches all nodes or only
+ * some, and the removed node may be on or off. */
 static void members_change(struct schedule *s, uint8_t node)
 {
         uint64_t all = world_all_nodes(s->w);
@@ -198,7 +200,7 @@ static void members_change(struct schedule *s, uint8_t node)
                                 world_power_on(s->w, i);
 }
 
-/* Programs come for the lock and go; now and then somebody takes it from them. */
+/* Makes programs request and release the lock. Occasionally an operator revokes the lock. */
 static void lock_fault(struct schedule *s, uint8_t node, uint8_t other)
 {
         struct world *w = s->w;

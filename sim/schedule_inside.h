@@ -1,4 +1,4 @@
-/* schedule_inside.h - a schedule at work; for the files schedule*.c only. */
+/* The state of a running schedule. Only the files schedule*.c use this header. */
 #pragma once
 
 #include "schedule.h"
@@ -6,25 +6,26 @@
 struct schedule {
         struct world *w;
         struct world_config c;
-        uint32_t id;               /* of operators' orders */
-        bool lost_state;           /* somebody's: the second loss could be a majority's */
-        bool lost_copy;            /* the same of group0's data */
-        bool restore[WORLD_NODES]; /* its disk is an old copy: wants `haven init --force` */
+        uint32_t id;               /* ID of the last operator command */
+        bool lost_state;           /* a node has lost its state; a second loss could affect a majority */
+        bool lost_copy;            /* a node has lost group0's data, or its records about that data */
+        bool restore[WORLD_NODES]; /* the node's state was restored, and needs `haven init --force` */
         uint32_t faults;
         uint32_t flaps;
         bool maintenance; /* as in struct schedule_options */
         bool detach;      /* likewise */
-        bool members;     /* they change */
-        uint64_t out;     /* whom the files of some leave out */
+        bool members;     /* the schedule includes membership changes */
+        uint64_t out;     /* bit of the node that some configurations omit; 0: none */
 };
 
-/* Whether so many nodes and the arbiter are a majority. */
+/* Returns whether this number of nodes, together with the arbiter, is a majority. */
 bool schedule_suffices(const struct schedule *s, unsigned nodes);
 span schedule_pace_least(const struct world_config *c);
-/* Machines that wake late, for so long. */
+/* schedule_jitter_config() sets up a world without faults. schedule_jitter() then replays recorded scheduling
+ * delays in it for `length`. */
 void schedule_jitter_config(const struct schedule_options *o, struct world_config *c);
 void schedule_jitter(struct schedule *s, span length);
-/* Something goes wrong, by chance. */
+/* Injects one random fault. */
 void schedule_fault(struct schedule *s);
 void schedule_order(struct schedule *s, uint8_t by, enum order_kind kind, uint8_t group, uint8_t node,
                     span lasts);

@@ -1,12 +1,13 @@
-/* Nothing goes wrong, but machines wake late, as measured ones do (jitter.h): nothing may move for that. */
+/* Implements `haven-sim --jitter`. There are no faults, but the cores are paused according to scheduling
+ * delays that were recorded on real machines (jitter.h). These delays should not move any group. */
 #include "schedule_inside.h"
 
 #include "jitter.h"
 
-/* Where a machine is in its trace. */
+/* A node's position in the recording. */
 struct late {
         uint32_t row;
-        int64_t due; /* virtual time */
+        int64_t due; /* true time of the next delay */
 };
 
 static void next(const struct jitter *j, struct late *l)
@@ -23,12 +24,12 @@ void schedule_jitter_config(const struct schedule_options *o, struct world_confi
         c->dead = span_ms(500);
         c->save_max = span_ms(5);
         c->buffers = true;
-        c->older = 0; /* it would not start a group with copies */
+        c->older = 0; /* an older release would not start a group with replicated data */
         c->pace = o->fixed ? SPAN_ZERO : PACE_ROUND;
         c->pace_least = span_max(schedule_pace_least(c), PACE_CHEAP);
 }
 
-/* Each node goes through the trace from another place on. */
+/* Each node replays the same recording from a different random position. */
 void schedule_jitter(struct schedule *s, span length)
 {
         const struct jitter *j = &jitters[s->c.seed % jitter_count];

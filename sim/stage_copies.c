@@ -1,6 +1,6 @@
+/* Implements the helpers for scenarios with replicated data. */
 #include "stage_copies.h"
 
-/* Clients of that group hear of new writes within `within`. */
 void expect_writes_of(struct stage *s, uint8_t group, span within)
 {
         uint32_t before = world_acknowledged(s->w, group);

@@ -1,4 +1,4 @@
-/* stage_copies.h - what the plays of groups with copies are written with. group0 is one, unless another is named. */
+/* Helpers for scenarios with replicated data. Functions without a `group` parameter apply to group0. */
 #pragma once
 
 #include "stage.h"
@@ -15,11 +15,13 @@
                 name, about, COPIES(3), play                                                                 \
         }
 
-/* Clients hear of new writes within that. */
+/* Expects that a new write is acknowledged to a client within the given time. Runs the simulation until
+ * then. */
 void expect_writes_of(struct stage *s, uint8_t group, span within);
 void expect_writes(struct stage *s, span within);
 
-/* Whose copies are current by the leader's newest document; 0: nobody leads, or nothing is decided. Bit i: node i. */
+/* Returns the synchronous set in the leader's newest replicated state, with bit i for node i. Returns 0 if
+ * there is no leader or no set yet. */
 uint64_t stage_current_of(const struct stage *s, uint8_t group);
 uint64_t stage_current(const struct stage *s);
 void expect_current_of(struct stage *s, uint8_t group, uint64_t nodes);

@@ -1,3 +1,4 @@
+/* Accumulates the results of schedules, and prints the summary of a haven-sim run. */
 #include "tally.h"
 
 #include <string.h>
@@ -56,7 +57,8 @@ void tally_merge(struct tally *t, const struct tally *other)
                 t->said_most = other->said_most;
 }
 
-/* The millisecond in which the share of all takeovers is reached. */
+/* Returns the failover time, in milliseconds, within which the fraction `share` of all failovers
+ * completed. */
 static int within(const struct tally *t, double share)
 {
         uint64_t count = 0;

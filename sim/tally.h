@@ -1,9 +1,9 @@
-/* tally.h - what many schedules came to; for haven-sim's last lines. */
+/* Statistics over many schedules, for the summary that haven-sim prints at the end. */
 #pragma once
 
 #include "schedule.h"
 
-#define TALLY_BINS 8000 /* of a millisecond: a takeover that takes longer counts as the last */
+#define TALLY_BINS 8000 /* 1 ms each; longer failovers count in the last bin */
 
 struct tally {
         uint64_t schedules, failed, admitted, moves, steps, takeovers;
@@ -19,7 +19,7 @@ struct tally {
 void tally_add(struct tally *t, const struct schedule_result *r);
 void tally_merge(struct tally *t, const struct tally *other);
 void tally_print(const struct tally *t, uint64_t first_seed, double wall_s, FILE *out);
-/* What machines that woke late brought about. */
+/* Prints the needless moves and outages that scheduling delays caused (--jitter). */
 void tally_print_jitter(const struct tally *t, FILE *out);
-/* What led to the first violation in a story, and that. */
+/* Prints the last lines of a trace, up to and including its first violation. */
 void tally_print_end_of_story(const char *story, FILE *out);

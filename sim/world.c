@@ -1,3 +1,4 @@
+/* Creates and destroys a simulated world, and runs its event loop in virtual time. */
 #include "world_arbiter.h"
 #include "world_engine.h"
 #include "world_migration.h"
@@ -9,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* --- making and ending a world --- */
+/* --- Creation and destruction --- */
 
 static void make_machine(struct world *w, uint8_t i)
 {
@@ -87,7 +88,7 @@ void world_free(struct world *w)
         free(w);
 }
 
-/* --- what happens --- */
+/* --- Event loop --- */
 
 static void on_saved(struct world *w, struct machine *m, const struct happening *h)
 {
@@ -99,7 +100,7 @@ static void on_saved(struct world *w, struct machine *m, const struct happening 
         }
         m->writes = false;
         if (m->disk_fails) {
-                m->save_again = w->now + 1000000; /* as in src/core/state.c */
+                m->save_again = w->now + 1000000; /* the retry interval of src/core/state.c */
                 world_happen(w, span_s(1),
                              (struct happening){.kind = HAPPEN_SAVE, .node = h->node, .life = h->life});
                 machine_step(w, m, &(struct cluster_event){.kind = CLUSTER_EV_UNSAVED, .error = ENOSPC});
@@ -110,7 +111,8 @@ static void on_saved(struct world *w, struct machine *m, const struct happening 
         machine_step(w, m, &(struct cluster_event){.kind = CLUSTER_EV_SAVED, .serial = h->serial});
 }
 
-/* It was told to stop meanwhile, and says all the same that it has started. */
+/* Reports a successful start to the core, although the core has since requested another action, such as a
+ * stop. */
 static void tell_late(struct world *w, struct machine *m, const struct happening *h)
 {
         int index = m->core_up ? machine_group(w, m, h->group) : -1;
@@ -129,11 +131,11 @@ static void on_group(struct world *w, struct machine *m, const struct happening 
 
         if (m->powered && m->trouble.answers_late && h->life != held->job &&
             h->result == CLUSTER_EV_STARTED &&
-            h->serial == (uint32_t)m->life) /* no core hears what a former one had asked for */
+            h->serial == (uint32_t)m->life) /* a core never gets its predecessor's results */
                 tell_late(w, m, h);
         if (!m->powered || h->life != held->job)
                 return;
-        if (m->paused) { /* the core cannot carry it on; it will when it resumes */
+        if (m->paused) { /* The result is delivered when the core resumes. */
                 world_happen(w, span_ms(1), *h);
                 return;
         }
@@ -160,7 +162,7 @@ static void on_group(struct world *w, struct machine *m, const struct happening 
                                              .epoch = h->epoch,
                                              .yes = h->yes,
                                              .text = "in the simulator"});
-        if (h->group == WORLD_LOCK && !m->asks) /* its program has gone as it was given */
+        if (h->group == WORLD_LOCK && !m->asks) /* the program withdrew its request in the meantime */
                 world_give_back(w, h->node);
 }
 
@@ -171,7 +173,7 @@ static void on_resume(struct world *w, struct machine *m, const struct happening
         world_note_apart(w);
         machine_wakes(w, m, w->now);
         machine_step(w, m, &(struct cluster_event){.kind = CLUSTER_EV_TIME});
-        machine_tell_asks(w, m); /* what a program said meanwhile has waited in its socket */
+        machine_tell_asks(w, m); /* lock requests were queued during the pause */
 }
 
 static void dispatch(struct world *w, struct happening *h)
@@ -194,7 +196,7 @@ static void dispatch(struct world *w, struct happening *h)
                 break;
         case HAPPEN_GROUP: on_group(w, m, h); break;
         case HAPPEN_CORE_BACK:
-                if (m->powered && m->supervisor_paused) /* nobody there to start it */
+                if (m->powered && m->supervisor_paused) /* a paused supervisor cannot start the core */
                         world_happen(w, span_ms(5), *h);
                 else if (m->powered && !m->core_up && h->life == m->life)
                         machine_boot_core(w, m, false);
@@ -214,7 +216,7 @@ static void dispatch(struct world *w, struct happening *h)
         case HAPPEN_ARBITER:
                 if (w->config.arbiter->happens)
                         w->config.arbiter->happens(w, w->arbiter_memory, h);
-                free(h->data); /* unless it was taken */
+                free(h->data); /* NULL if the model has taken ownership */
                 break;
         case HAPPEN_FLAP: world_flap(w, h); break;
         case HAPPEN_GUEST: guest_happens(w, h); break;
@@ -255,7 +257,7 @@ void world_run(struct world *w, span length)
                 if (w->event_count && w->agenda[0].at <= w->now) {
                         struct happening h = world_next_happening(w);
                         dispatch(w, &h);
-                        continue; /* what is due as well is due still */
+                        continue; /* timers that are also due fire in a later iteration */
                 }
                 for (uint8_t i = 0; i < w->config.nodes; i++) {
                         struct machine *m = &w->machine[i];
@@ -269,7 +271,7 @@ void world_run(struct world *w, span length)
         world_account(w, end);
 }
 
-/* Whether the node's own file says that it runs a group that runs everywhere. */
+/* Returns whether the node's own configuration lists it among the nodes of group `g`. */
 static bool lists_itself(const struct world *w, const struct machine *m, uint8_t g)
 {
         int index = machine_group(w, m, g);
@@ -278,7 +280,8 @@ static bool lists_itself(const struct world *w, const struct machine *m, uint8_t
         return group && memchr(group->node, machine_index(w, m), group->node_count);
 }
 
-/* On each that is up and in the list, and on no other. */
+/* Returns whether an `everywhere` group runs on every powered node in its list, up to the limit of instances,
+ * and on no other node. */
 static bool settled_everywhere(const struct world *w, uint8_t g)
 {
         int listed = 0, running = 0, limit = w->config.instances;

@@ -1,9 +1,11 @@
+/* The basic mechanisms of a simulated world: random numbers, node clocks, and the queue of future events (the
+ * agenda). */
 #include "world_inside.h"
 
 #include <assert.h>
 #include <stdlib.h>
 
-/* --- chance: xorshift64*, good enough to make trouble --- */
+/* --- Random numbers: xorshift64*, which is good enough for fault injection --- */
 
 static uint64_t random_next(struct world *w)
 {
@@ -28,7 +30,7 @@ span world_random_span(struct world *w, span from, span to)
         return span_us(from.us + (to.us > from.us ? world_random(w, (uint32_t)(to.us - from.us)) : 0));
 }
 
-/* --- clocks --- */
+/* --- Clocks --- */
 
 instant machine_clock(const struct world *w, const struct machine *m)
 {
@@ -42,7 +44,7 @@ int64_t machine_truth(const struct machine *m, instant t)
         return (int64_t)((double)(t.us - m->clock_offset) * m->clock_inverse) + 1;
 }
 
-/* --- the heap of what will happen --- */
+/* --- The agenda, a binary heap of future events --- */
 
 static bool earlier(const struct agenda_entry *a, const struct agenda_entry *b)
 {
@@ -114,14 +116,15 @@ struct happening world_next_happening(struct world *w)
         return w->slot[top.slot];
 }
 
-/* --- what waits for a core that stands still --- */
+/* --- Packets that are queued for a paused core --- */
 
 #define LOOKS_US 200
 
 void machine_keep(struct world *w, struct machine *m, const struct happening *h)
 {
         uint32_t *place = &m->waiting;
-        /* before those that are looked for at the same instants, if it was on its way when they were last */
+        /* Each queued packet behaves as if its delivery were retried every LOOKS_US. This packet goes ahead
+         * of those that are retried at the same instants if it was already in transit at their last retry. */
         bool ahead = (int32_t)(h->since - (uint32_t)(h->at - LOOKS_US)) < 0;
         uint32_t slot = take_slot(w, h);
 

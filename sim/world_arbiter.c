@@ -1,3 +1,5 @@
+/* The table of arbiter models, helper functions for all models, and the simple models `majority`, `none` and
+ * `ping`. */
 #include "world_arbiter.h"
 
 #include <assert.h>
@@ -52,7 +54,8 @@ bool arbiter_travel(struct world *w, const struct arbiter_way *way, uint8_t node
         if (way->cut[node] || (lost && !way->connected))
                 return false;
         if (lost)
-                took = span_add(took, span_times(w->config.heartbeat, 2)); /* TCP waits for 200 ms at least */
+                /* a TCP retransmission takes at least 200 ms */
+                took = span_add(took, span_times(w->config.heartbeat, 2));
         arbiter_later(w, span_add(took, there ? way->late[node] : way->back[node]), node, 0, data);
         return true;
 }
@@ -88,7 +91,7 @@ static void answer(struct world *w, uint8_t node, bool yes)
                              .kind = CLUSTER_EV_ARBITER, .asked = machine_clock(w, m), .yes = yes});
 }
 
-/* --- none: the survivor goes on when every link is silent --- */
+/* --- none: a node continues alone when all of its links are silent --- */
 
 static void none_asked(struct world *w, void *self, uint8_t node)
 {
@@ -109,10 +112,10 @@ const struct arbiter_model arbiter_none = {
         .asked = none_asked,
 };
 
-/* --- ping: the same, for who reaches the targets --- */
+/* --- ping: like `none`, but only for a node that reaches the ping targets --- */
 
 struct ping {
-        bool lost[WORLD_NODES]; /* this node reaches none of them */
+        bool lost[WORLD_NODES]; /* the node reaches no ping target */
 };
 
 static void *ping_begin(struct world *w)
@@ -135,7 +138,7 @@ static void ping_asked(struct world *w, void *self, uint8_t node)
         assert(yes);
         *yes = !p->lost[node];
         arbiter_later(w, world_random_span(w, span_us(100), span_ms(2)), node, 0, yes);
-} /* the happening has it now: NOLINT(clang-analyzer-unix.Malloc) */
+} /* the agenda owns `yes`: NOLINT(clang-analyzer-unix.Malloc) */
 
 static void ping_happens(struct world *w, void *self, struct happening *h)
 {

@@ -1,13 +1,14 @@
-/* world_arbiter.h - the third vote in a simulated world: one struct of functions per kind of arbiter.
+/* Simulated arbiters (quorum tiebreakers). Each type of arbiter is a model, which is a table of callbacks.
  *
- * A model is what the nodes' arbiter is in truth: a third machine, the sectors of a disk, a key in etcd, or
- * nothing but a rule of thumb. It lives in a file of its own (world_witness.c, world_disk.c, ...), keeps its
- * own memory, puts its own things on the agenda and breaks in its own ways. To add one: write the file, name
- * its model below and in the table of world_arbiter.c, and list the file in meson.build. Nothing else of the
- * simulator knows it.
+ * A model simulates the real arbiter: a third machine, the sectors of a disk, a key in etcd, or just a simple
+ * rule. Each model has its own private state, schedules its own events and has its own faults. The larger
+ * models have their own files, such as world_witness.c and world_disk.c. To add a model, write its file,
+ * declare the model below, add it to the table in world_arbiter.c, and list the file in meson.build. The rest
+ * of the simulator needs no change.
  *
- * It may look into the world (world_inside.h). It tells a node's core what it has to say by machine_step(),
- * which drops it when that core is down or stands still; what takes time goes over arbiter_later(). */
+ * A model may access the internals of the world (world_inside.h). It delivers replies to a node's core with
+ * machine_step(), which drops them if the core is down or paused. For anything that takes time, the model
+ * schedules an event with arbiter_later(). */
 #pragma once
 
 #include "world_inside.h"
@@ -15,76 +16,85 @@
 #include "cluster/witness.h"
 
 struct arbiter_model {
-        const char *name; /* of `--arbiter NAME` */
+        const char *name; /* as in `--arbiter NAME` */
         const char *about;
-        enum cluster_arbiter kind; /* what the nodes' settings say where nodes are even in number */
-        bool odd;                  /* stands in with odd numbers of nodes too */
-        span slower;               /* a takeover with it takes so much longer: its operations, its reading */
+        enum cluster_arbiter kind; /* the arbiter type in the nodes' settings */
+        bool odd;                  /* also votes if the number of nodes is odd */
+        span slower;               /* time that the arbiter's operations add to a failover */
 
-        /* Its memory, made with the world and freed with it; both NULL: it needs none. */
+        /* Allocate and free the model's private state (`self`) together with the world. Both are NULL if the
+         * model has no state. */
         void *(*begin)(struct world *w);
         void (*end)(struct world *w, void *self);
-        /* What else the nodes' settings have to say, before the first core starts. NULL: nothing. */
+        /* Adjusts a node's settings before they are passed to the state machine. May be NULL. */
         void (*settings)(const struct world *w, struct cluster_settings *s);
 
-        /* The core of `node` asks, w->todo.question says what. Called last of all that the step asked for:
-         * the model may step this core or others at once. w->todo is void after the first such step. */
+        /* Handles the request in w->todo.question from the core of `node`. This is the last thing that is
+         * done for a step, so the model may immediately call machine_step() for any node. The first such call
+         * overwrites w->todo. */
         void (*asked)(struct world *w, void *self, uint8_t node);
-        /* What it put on the agenda is due. `life` tells whether the core that it was for is still there
-         * (machine[node].life); `data` is freed afterwards, unless the model takes it and leaves NULL. */
+        /* Handles an event that the model has scheduled. If h->life differs from machine[node].life, the core
+         * for which the event was scheduled is gone. h->data is freed afterwards, unless the model takes
+         * ownership and sets it to NULL. */
         void (*happens)(struct world *w, void *self, struct happening *h);
-        /* After every step of a core, its promise written: for an arbiter that watches or is written to
-         * without being asked. NULL: not interested. */
+        /* Called after every step of a core, once shared memory has been updated. This is for an arbiter that
+         * observes the nodes without being asked. May be NULL. */
         void (*stepped)(struct world *w, void *self, uint8_t node);
-        /* A core starts (before its first step), or its node lost power or its core was killed. NULL: not
-         * interested. */
+        /* starts() is called before the first step of a new core. dies() is called when the node loses power
+         * (`power` is true) or its core is killed. Either may be NULL. */
         void (*starts)(struct world *w, void *self, uint8_t node);
         void (*dies)(struct world *w, void *self, uint8_t node, bool power);
 
-        /* One fault of its own, by w's chance; and all of them mended. NULL: it has none. */
+        /* fault() injects one random fault, and mend() repairs all faults. Both are NULL if the model has no
+         * faults. */
         void (*fault)(struct world *w, void *self);
         void (*mend)(struct world *w, void *self);
 
-        /* Of a strong one: this node does not reach it; and the newest document that it keeps. */
+        /* For strong arbiters only. cut() cuts or restores a node's connection to the arbiter. kept() returns
+         * the newest version of the replicated state that the arbiter stores. */
         void (*cut)(void *self, uint8_t node, bool cut);
         struct version (*kept)(const struct world *w, const void *self);
-        /* What becomes of its memory; NULL: the nodes would have to lose theirs (disk). */
+        /* Backs up, restores or deletes the arbiter's persistent state. NULL for the disk arbiter, where the
+         * nodes would have to lose their own state. */
         void (*memory)(struct world *w, void *self, enum arbiter_fate fate);
 };
 
-extern const struct arbiter_model arbiter_none;     /* weak: whoever is alone is right */
-extern const struct arbiter_model arbiter_ping;     /* weak: whoever reaches the targets is right */
+extern const struct arbiter_model arbiter_none;     /* weak: supports every node that asks */
+extern const struct arbiter_model arbiter_ping;     /* weak: supports a node that reaches the ping targets */
 extern const struct arbiter_model arbiter_majority; /* no tiebreaker; it is never asked */
 extern const struct arbiter_model arbiter_witness;
 extern const struct arbiter_model arbiter_etcd;
 
 extern const struct arbiter_model arbiter_disk; /* world_disk.c */
 
-extern const struct arbiter_model arbiter_fence; /* for two nodes only, so not among those "in turn" */
+extern const struct arbiter_model arbiter_fence; /* two nodes only, so not in `--arbiter all` */
 
-/* By name; NULL if there is no such. `arbiter_list` prints them. */
+/* Returns the model with this name, or NULL. arbiter_list() prints the names. */
 const struct arbiter_model *arbiter_find(const char *name);
 void arbiter_list(FILE *out);
 size_t arbiter_count(void);
 const struct arbiter_model *arbiter_at(size_t i);
 
-/* Has happens() called `in` from now. `data` (malloc, or NULL) belongs to the agenda from here on. */
+/* Schedules a call of the model's happens() after the delay `in`. `data` is NULL or comes from malloc(), and
+ * the agenda takes ownership of it. */
 void arbiter_later(struct world *w, span in, uint8_t node, uint32_t serial, void *data);
 
-/* The way to an arbiter on another machine and back, as lossy and slow as any other. */
+/* The network path between the nodes and an arbiter on another machine. It has the same loss and delay as the
+ * heartbeat links. */
 struct arbiter_way {
-        bool connected; /* by TCP: what is lost is late */
+        bool connected; /* TCP: a lost packet is retransmitted, and arrives late */
         bool cut[WORLD_NODES];
-        span late[WORLD_NODES]; /* what this node asks, on the way there, */
-        span back[WORLD_NODES]; /* and what is answered, on the way back */
+        span late[WORLD_NODES]; /* additional delay of each node's requests */
+        span back[WORLD_NODES]; /* additional delay of the replies to each node */
 };
-/* `data` reaches the other end, there or back: happens() is called. False: it does not, and is the caller's.
- * A packet that is lost is sent again where there is a connection. */
+/* Sends `data` from `node` to the arbiter if `there` is set, and in the other direction otherwise. happens()
+ * is called when the data arrives. Returns false if the path is cut or the packet is lost; the caller then
+ * still owns `data`. */
 bool arbiter_travel(struct world *w, const struct arbiter_way *way, uint8_t node, bool there, void *data);
-/* What came back, as the core is told of it. */
+/* Delivers the arbiter's reply to the node's core. `asked` is the time of the request on the node's clock. */
 void arbiter_tell(struct world *w, uint8_t node, const struct witness_answer *a, instant asked);
 
-/* --- for the world --- */
+/* --- Called when the world is created and destroyed --- */
 
 void arbiter_begin(struct world *w);
 void arbiter_end(struct world *w);

@@ -1,8 +1,9 @@
-/* The disk arbiter: every node's voter (src/disk/voter.c as it is) over sectors that are slow, that fail, and
- * that tear what is cut.
+/* The model of the disk arbiter. Each node runs the real voter (src/disk/voter.c) on simulated sectors.
+ * Operations can be slow or fail, and an interrupted write can leave a torn sector.
  *
- * What the model takes for granted is what the edge sees to and docs/protocol-arbiters.md states: one write of a node
- * at a time, over all its lives; no write of a dead boot arrives after the first one of the next. */
+ * The model assumes two properties that the real I/O code ensures and docs/protocol-arbiters.md states.
+ * First, a node has at most one write in progress, even across restarts. Second, no write from an earlier
+ * boot reaches the disk after the first write of the next boot. */
 #include "world_disk.h"
 #include "world_arbiter.h"
 
@@ -20,30 +21,31 @@ struct sector {
 
 enum progress { PROGRESS_TICK, PROGRESS_LAND, PROGRESS_READ, PROGRESS_DONE };
 
-/* haven-disk of one node: one operation at a time, whatever becomes of the core. */
+/* The haven-disk process of one node. It performs one operation at a time, even if the core restarts. */
 struct station {
         struct disk_voter voter;
-        uint64_t life; /* of the core that the voter belongs to */
-        bool busy;     /* the kernel has an operation of this node, of whatever life */
+        uint64_t life; /* `life` of the core that owns the voter */
+        bool busy;     /* an operation is in progress, perhaps from an earlier core */
         uint32_t number;
-        bool writing; /* its write has not arrived yet; when it does */
-        bool lands;   /* it arrives whole, */
-        bool tears;   /* or in part, */
-        bool wrote;   /* or is reported as failed */
-        bool fails;   /* reading does */
+        bool writing; /* the write has not reached the disk yet */
+        bool lands;   /* the write will reach the disk completely */
+        bool tears;   /* the write will leave a torn sector */
+        bool wrote;   /* the write will be reported as successful */
+        bool fails;   /* the read will fail */
         struct sector on_its_way;
         unsigned which;
         struct voter_result result;
-        uint8_t documents[WORLD_NODES][DOCUMENT_BYTES_MAX]; /* as read */
-        span slow; /* each part of an operation takes so much longer */
-        bool held; /* its write, by a scenario */
-        bool lost; /* the node does not reach the disk: nothing returns until it is mended */
+        /* the replicated state read from each node's sector */
+        uint8_t documents[WORLD_NODES][DOCUMENT_BYTES_MAX];
+        span slow; /* additional delay of each phase of an operation */
+        bool held; /* a scenario is holding back the write */
+        bool lost; /* the disk is unreachable, and operations hang until it is back */
 };
 
 struct disk_world {
         struct sector sector[WORLD_NODES][2];
         struct station station[WORLD_NODES];
-        double error; /* of an operation */
+        double error; /* probability that a read or a write fails */
 };
 
 static void *disk_begin(struct world *w)
@@ -72,7 +74,7 @@ static span io_time(struct world *w, const struct station *s)
         return span_add(s->slow, world_random_span(w, span_us(100), span_ms(4)));
 }
 
-/* --- operations --- */
+/* --- Operations --- */
 
 static void write_prepare(struct world *w, struct disk_world *d, struct station *s,
                           const struct voter_operation *op)
@@ -185,7 +187,8 @@ static void disk_happens(struct world *w, void *self, struct happening *h)
                 later(w, span_us(50), h->node, PROGRESS_LAND, number);
                 return;
         }
-        if (s->lost || (m->paused && h->serial == PROGRESS_DONE)) { /* until it is mended, or listens again */
+        /* Retry until the disk is reachable and the core has resumed. */
+        if (s->lost || (m->paused && h->serial == PROGRESS_DONE)) {
                 later(w, span_ms(5), h->node, (enum progress)h->serial, number);
                 return;
         }
@@ -208,7 +211,7 @@ static void disk_happens(struct world *w, void *self, struct happening *h)
         }
 }
 
-/* --- the life of a node --- */
+/* --- Start and failure of a node --- */
 
 static void disk_starts(struct world *w, void *self, uint8_t node)
 {
@@ -223,8 +226,8 @@ static void disk_starts(struct world *w, void *self, uint8_t node)
         arbiter_later(w, SPAN_ZERO, node, PROGRESS_TICK, calloc(1, sizeof(uint32_t)));
 }
 
-/* What was on its way when the power went arrives all the same, and the next boot waits for it, or tears, or
- * is gone. */
+/* Decides the outcome of an operation that was in progress when the power failed. The operation either
+ * completes, in which case the next boot waits for it, or tears its sector, or is lost. */
 static void disk_dies(struct world *w, void *self, uint8_t node, bool power)
 {
         struct disk_world *d = self;
@@ -250,13 +253,14 @@ static void disk_asked(struct world *w, void *self, uint8_t node)
         operation_begin(w, d, node);
 }
 
-/* --- faults --- */
+/* --- Faults --- */
 
 static void disk_fault(struct world *w, void *self)
 {
         struct disk_world *d = self;
 
-        /* of an operation's two or three parts each, up to what makes a renewal come too late now and then */
+        /* This delay applies to each of the two or three phases of an operation. It is long enough to make a
+         * lease renewal miss its deadline occasionally. */
         span slowest = span_max(span_ms(200), span_us(w->config.arbiter_dead.us / 4));
 
         switch (world_random(w, 4)) {
@@ -323,7 +327,7 @@ void world_disk_arrive(struct world *w, uint8_t node)
         struct machine *m = &w->machine[node];
 
         assert(s->busy && s->writing);
-        s->number++; /* what the agenda has of it is void */
+        s->number++; /* invalidates the scheduled events of this operation */
         land(d, s, node);
         s->result.wrote = s->wrote;
         s->result.read_began = machine_clock(w, m);

@@ -1,14 +1,16 @@
-/* world_disk.h - what scenarios do to the arbiter's disk; only in worlds with arbiter_disk. */
+/* Lets scenarios control the simulated arbiter disk. These functions require a world with arbiter_disk. */
 #pragma once
 
 #include "disk/voter.h"
 #include "world.h"
 
-/* The write, the reading and the end of each operation of that node, from now on. */
+/* Sets an additional delay for each phase of the node's disk operations: the write, the read and the
+ * completion. */
 void world_disk_slow(struct world *w, uint8_t node, span more);
-/* Its next writes stay on their way. */
+/* Sets whether the node's writes are held back, so that they do not reach the disk. */
 void world_disk_hold(struct world *w, uint8_t node, bool hold);
-/* The write that is held arrives, its node reads everything and knows it, all at this moment. */
+/* Completes the node's pending write, the read that follows it, and the delivery of the result, all at this
+ * instant. A write must be pending. */
 void world_disk_arrive(struct world *w, uint8_t node);
-/* What the node's write that is on its way says; NULL: none is. */
+/* Returns the record of the node's pending write, or NULL if there is none. */
 const struct disk_record *world_disk_writing(const struct world *w, uint8_t node);

@@ -1,3 +1,4 @@
+/* Simulates replicating database engines, and checks that no acknowledged write is lost (I6). */
 #include "world_engine.h"
 
 #include "world_history.h"
@@ -8,10 +9,10 @@
 #include <string.h>
 
 #define REPORTS_MAX 32
-#define LATELY_US   150000 /* who has confirmed something since, answers */
-#define REPORT_US   200000 /* what is so is said anew */
+#define LATELY_US   150000 /* a replica counts as responding for this long after a confirmation */
+#define REPORT_US   200000 /* interval at which an unchanged report is repeated */
 #define SETS_MAX    16
-#define NEAR        4 /* writes behind: the engine begins to wait for it */
+#define NEAR        4 /* maximum lag, in writes, at which the primary waits for a joining replica */
 
 struct mark {
         bool there;
@@ -25,10 +26,10 @@ struct report {
         struct place place;
         bool leads;
         struct epoch epoch;
-        uint64_t life; /* of the core that it is for */
+        uint64_t life; /* `life` of the core that receives the report */
 };
 
-/* What a disk holds of it. */
+/* The database files on a node's disk. */
 struct data {
         bool there;
         struct place place;
@@ -36,40 +37,40 @@ struct data {
 };
 
 struct engine {
-        struct engines *all; /* of its group */
+        struct engines *all; /* all engines of the group */
         uint8_t node;
         struct data data, kept;
         bool has_kept;
-        struct mark memory;      /* what the node remembers beside the data: its mark, */
-        struct place reached;    /* how far it was, for a set may stay the same for long, */
-        struct version followed; /* and the newest document by which it followed anybody */
-        /* the process */
+        struct mark memory;      /* the marker that the node records separately from the data (K7) */
+        struct place reached;    /* the recorded position, needed as the marker rarely changes */
+        struct version followed; /* newest version by which the replica chose a primary (K8) */
+        /* The state of the database process. */
         bool leads;
-        struct epoch epoch, left; /* left: never entered again (K5) */
+        struct epoch epoch, left; /* `left`: the last ended epoch, never resumed (K5) */
         uint64_t waits;
         uint32_t began[WORLD_NODES];
         struct place confirmed[WORLD_NODES];
         uint32_t session_of[WORLD_NODES];
         int64_t heard[WORLD_NODES];
         uint32_t acknowledged;
-        uint32_t session; /* counts its connections: what was confirmed on an earlier one is void */
-        int64_t looks;    /* what is beside it has not looked at it before */
+        uint32_t session; /* connection counter; confirmations of earlier connections are ignored */
+        int64_t looks;    /* time at which haven-data has first inspected the data */
         uint64_t looks_life;
-        int64_t busy; /* it starts, or goes back, until then */
-        /* what its core wants, and what of that it obeys */
+        int64_t busy; /* end of the current startup or rollback */
+        /* The core's instructions: as requested (`wants`), in transit (`told`), and in effect (`obeys`). */
         bool wants_lead, told_lead, obeys_lead;
         struct epoch lead_epoch, told_epoch, obeys_epoch;
         struct cluster_copies told, obeys;
         int64_t told_at;
         uint64_t told_life, obeys_life;
         bool started_said;
-        /* what it says */
+        /* Reports to the core. */
         struct report report[REPORTS_MAX];
         uint32_t report_next;
         int64_t report_at, report_arrives;
 };
 
-/* Who is current by a document. */
+/* The synchronous set in one version of the replicated state. */
 struct set {
         struct version version;
         uint64_t nodes;
@@ -79,14 +80,14 @@ struct engines {
         uint8_t group;
         struct engine engine[WORLD_NODES];
         struct history history;
-        bool any;                 /* a client was told of a write, */
-        struct place truth;       /* of this one last */
-        struct epoch newest;      /* in which any has led */
-        bool loss_accepted;       /* by a person, since */
-        struct set set[SETS_MAX]; /* of the newest documents, whoever made them; in turn */
+        bool any;                 /* some write has been acknowledged */
+        struct place truth;       /* the last acknowledged write */
+        struct epoch newest;      /* newest epoch in which an engine was the primary */
+        bool loss_accepted;       /* an operator has accepted a loss of writes */
+        struct set set[SETS_MAX]; /* ring buffer of the sets in recent versions, from any node */
         uint32_t set_count;
-        struct set current;                    /* of the newest committed one */
-        bool parted[WORLD_NODES][WORLD_NODES]; /* their engines do not reach each other */
+        struct set current;                    /* the set in the newest committed version */
+        bool parted[WORLD_NODES][WORLD_NODES]; /* replication between two nodes is cut */
 };
 
 static struct engine *engine_of(const struct world *w, uint8_t group, uint8_t node)
@@ -94,7 +95,7 @@ static struct engine *engine_of(const struct world *w, uint8_t group, uint8_t no
         return &w->engines[group].engine[node];
 }
 
-/* The node's next one, of another group: `for (e = NULL; (e = next_engine(w, node, e)) != NULL;)` */
+/* Iterates over the node's engines: `for (e = NULL; (e = next_engine(w, node, e)) != NULL;)`. */
 static struct engine *next_engine(const struct world *w, uint8_t node, const struct engine *before)
 {
         uint8_t group = before ? (uint8_t)(before->all->group + 1) : 0;
@@ -102,7 +103,7 @@ static struct engine *next_engine(const struct world *w, uint8_t node, const str
         return group < w->config.copies ? engine_of(w, group, node) : NULL;
 }
 
-/* How long a word takes at most between a core and what stands beside the engine. */
+/* Returns the maximum delay between a core and haven-data, in microseconds. */
 static uint32_t edge(const struct world *w)
 {
         return w->config.engines_slow ? 120000 : 10000;
@@ -127,7 +128,7 @@ static enum copy_state look(const struct engine *e)
                        : COPY_STALE;
 }
 
-/* --- I6 --- */
+/* --- Checks of I6 --- */
 
 static void story(const struct world *w, const struct engine *e, const char *what)
 {
@@ -144,22 +145,23 @@ static void check_promoted(struct world *w, const struct engine *e)
         struct engines *all = e->all;
 
         replicas_check_promotion(w, e->node, all->loss_accepted && e->obeys.begin == COPIES_CHOSEN);
-        /* one that was told to lead, and stood still until another did, gets no confirmation any more */
+        /* An engine that hung until a newer primary took over is harmless, as no replica confirms its
+         * writes. */
         if (epoch_compare(e->epoch, all->newest) < 0)
                 return;
         all->newest = e->epoch;
         if (all->loss_accepted && e->obeys.begin == COPIES_CHOSEN) {
                 all->truth = e->data.place;
                 all->loss_accepted = false;
-                all->current = (struct set){0}; /* what was committed before may be of a later term */
+                all->current = (struct set){0}; /* earlier commits may have a higher term */
         } else if (all->any && !history_has(&all->history, e->data.place, all->truth)) {
                 world_violate(w, VIOLATION_LOST, "an acknowledged write is not where the group is", e->node,
                               NODE_NONE);
         }
 }
 
-/* What makes a takeover safe at any moment, whether there is one or not. What was restored or replaced (K7)
- * does not count. */
+/* Checks that every member of the committed synchronous set has all acknowledged writes, so that a failover
+ * would be safe at any moment. Data that was restored or replaced is exempt (K7). */
 static void check_set(struct world *w, const struct engines *all)
 {
         for (uint64_t left = all->any && !all->loss_accepted ? all->current.nodes : 0; left;
@@ -217,7 +219,7 @@ static void acknowledge(struct world *w, struct engine *e, uint32_t at)
         check_set(w, all);
 }
 
-/* --- one that leads --- */
+/* --- The primary --- */
 
 static void wait_for(struct engine *e, uint64_t nodes)
 {
@@ -238,7 +240,8 @@ static uint32_t confirmed(const struct engine *e, uint8_t node)
         return e->heard[node] && history_has(&e->all->history, e->data.place, p) ? p.at : 0;
 }
 
-/* Those who may join are waited for once they are near, and then until the core says otherwise. */
+/* Updates the replicas for which the primary waits. A replica in `may_join` is added once it has nearly
+ * caught up, and stays until the core removes it. */
 static void apply_wait(struct world *w, struct engine *e)
 {
         uint64_t nodes = e->obeys.wait & ~e->obeys.may_join;
@@ -283,7 +286,7 @@ static void write_mark(struct engine *e)
         e->reached = e->data.place;
 }
 
-/* False: it cannot lead in this epoch. */
+/* Makes the engine the primary. Returns false if the engine cannot be the primary in this epoch. */
 static bool promote(struct world *w, struct engine *e)
 {
         if (epoch_compare(e->obeys_epoch, e->left) <= 0 ||
@@ -292,12 +295,12 @@ static bool promote(struct world *w, struct engine *e)
         if (!e->data.there && e->obeys.begin == COPIES_EMPTY && e->memory.there)
                 return false;
         e->data.there = true;
+        /* Write the marker before the first write, or a new, empty database could replace this one. */
         if (e->obeys.mark)
-                write_mark(e); /* before it takes the first write, too: else a new, empty database takes its
-                                  place */
+                write_mark(e);
         memset(e->heard, 0, sizeof(e->heard));
         e->waits = 0;
-        apply_wait(w, e); /* K4: before it takes the first write */
+        apply_wait(w, e); /* before the first write (K4) */
         e->epoch = e->obeys_epoch;
         e->acknowledged = e->data.place.at;
         check_promoted(w, e);
@@ -324,10 +327,11 @@ static void tell_group(struct world *w, const struct engine *e, enum cluster_eve
                                         .result = kind});
 }
 
-/* The group has started once all of it has, and its database may have taken writes for long by then. */
+/* Promotes the engine, and reports the result as that of the group's start. The group counts as started only
+ * when all its resources have started, so the database may accept writes long before that. */
 static void try_to_lead(struct world *w, struct engine *e)
 {
-        if (e->leads && !epoch_equal(e->epoch, e->obeys_epoch)) { /* left by a core of before */
+        if (e->leads && !epoch_equal(e->epoch, e->obeys_epoch)) { /* the epoch of an earlier core */
                 halt(w, e, "ends its epoch for another");
                 e->busy = w->now + world_random(w, 20000);
         }
@@ -341,7 +345,7 @@ static void try_to_lead(struct world *w, struct engine *e)
                 tell_group(w, e, CLUSTER_EV_ENDED, SPAN_ZERO);
 }
 
-/* --- one that follows --- */
+/* --- A replica --- */
 
 static bool reaches(const struct world *w, const struct engines *all, uint8_t from, uint8_t to)
 {
@@ -360,14 +364,15 @@ static void follow(struct world *w, struct engine *e, uint8_t owner)
         if (!o->leads || stands_still(&w->machine[owner]) || !reaches(w, e->all, e->node, owner) ||
             w->now < e->busy)
                 return;
+        /* Following outdated instructions would roll back writes that were confirmed since (K8). */
         if (version_compare(e->obeys.version, e->followed) < 0)
-                return; /* by a document of before: what was confirmed since would be taken back */
+                return;
         e->followed = e->obeys.version;
         struct place both = history_meet(&e->all->history, e->data.place, o->data.place);
         if (!e->data.there || both.at < e->data.place.at) { /* K8 */
                 if (e->data.there)
                         story(w, e, "takes back what only it has");
-                /* what counted counts still: all that was acknowledged, both have */
+                /* A valid marker stays valid, because both nodes have all acknowledged writes. */
                 struct mark mark = look(e) == COPY_MARKED ? e->data.mark : (struct mark){0};
                 e->data = (struct data){.there = true, .place = both, .mark = mark};
                 if (mark.there)
@@ -397,7 +402,7 @@ void engine_on_confirm(struct world *w, const struct happening *h)
         e->heard[h->from] = w->now;
 }
 
-/* --- what stands beside it --- */
+/* --- haven-data, between the core and the engine --- */
 
 static void told(struct world *w, const struct machine *m, struct engine *e)
 {
@@ -424,7 +429,7 @@ void engine_told(struct world *w, struct machine *m)
 static void obey(struct world *w, const struct machine *m, struct engine *e)
 {
         if (!m->core_up || e->told_life != m->life || w->now < e->told_at)
-                return; /* what it obeyed last stays so */
+                return; /* the previous instructions stay in effect */
         if (e->obeys_lead && !e->told_lead)
                 e->busy = w->now + world_random(w, 30000);
         e->obeys = e->told;
@@ -531,7 +536,7 @@ void engine_on_turn(struct world *w, const struct happening *h)
         report(w, m, e);
 }
 
-/* --- what its core does --- */
+/* --- Requests from the core --- */
 
 void engine_lead(struct world *w, struct machine *m, uint8_t g, struct epoch epoch)
 {
@@ -555,7 +560,7 @@ void engine_stopped(struct world *w, struct machine *m, uint8_t g)
         halt(w, e, "has stopped");
 }
 
-/* --- its beginning and end --- */
+/* --- Startup and shutdown --- */
 
 void engine_power_off(struct world *w, struct machine *m)
 {
@@ -564,7 +569,7 @@ void engine_power_off(struct world *w, struct machine *m)
                 e->session++;
                 e->wants_lead = e->obeys_lead = false;
                 e->obeys = (struct cluster_copies){.follow = NODE_NONE};
-                e->busy = w->now + LATELY_US * 2; /* nobody boots faster than others miss it */
+                e->busy = w->now + LATELY_US * 2; /* a boot takes longer than failure detection */
         }
 }
 
@@ -600,7 +605,7 @@ void engines_end(struct world *w)
         free(w->engines);
 }
 
-/* --- what goes wrong with it --- */
+/* --- Faults --- */
 
 void world_break_engine(struct world *w, uint8_t node)
 {

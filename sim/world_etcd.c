@@ -1,5 +1,6 @@
-/* One key of an etcd as the nodes see it: linearisable, with compare and swap, and nothing else; the nodes
- * judge by src/cluster/register.c. A request may get lost before it is done or after. */
+/* The model of the etcd arbiter: a single linearizable key with compare-and-swap. The store makes no
+ * decisions; each node evaluates the value with src/cluster/register.c. A request can be lost before it is
+ * executed, and its reply can be lost afterwards. */
 #include "world_etcd.h"
 
 #include "world_arbiter.h"
@@ -10,15 +11,17 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Renewals after which a holder goes on without writing: some seconds of them. */
+/* The number of renewals after which the leader renews by reading instead of writing (rule 24). This takes a
+ * few seconds. */
 #define QUIET_AFTER 25
 
 struct exchange;
 
-/* One exchange at a time; of what is asked meanwhile the newest is next. */
+/* The etcd client of one node. It performs one exchange at a time. Of the requests that are made in the
+ * meantime, only the newest is kept, in `next`. */
 struct reader_of_key {
         struct register_arbiter view;
-        uint64_t life; /* of the core it belongs to */
+        uint64_t life; /* `life` of the core that owns this client */
         bool busy;
         struct exchange *next;
 };
@@ -27,12 +30,12 @@ struct etcd {
         bool up;
         struct arbiter_way way;
         struct store {
-                int64_t revision, key_revision; /* of the key, 0: it is not there */
-                bool quiet;                     /* the value stands in the second key */
+                int64_t revision, key_revision; /* `key_revision` is 0 if the key does not exist */
+                bool quiet;                     /* the value is in the second (quiet) key */
                 size_t n;
                 uint8_t bytes[REGISTER_BYTES_MAX];
         } store, copy;
-        struct reader_of_key reader[]; /* of each node */
+        struct reader_of_key reader[]; /* one per node */
 };
 
 enum step { STEP_READ, STEP_SWAP, STEP_READ_BACK, STEP_SWAPPED, STEP_NOT_SWAPPED, STEP_FAILED };
@@ -44,10 +47,10 @@ struct exchange {
         instant asked;
         struct witness_question q;
         struct witness_answer answer;
-        int64_t revision; /* compared with; then that of the key */
+        int64_t revision; /* the expected revision in a request; the key's revision in a reply */
         bool quiet;
         size_t n;
-        /* what follows is large, and void beyond its length */
+        /* The following buffers are large, and are initialized only as far as they are used. */
         uint8_t document[DOCUMENT_BYTES_MAX];
         uint8_t bytes[REGISTER_BYTES_MAX];
 };
@@ -57,7 +60,7 @@ static void *begin(struct world *w)
         struct etcd *e = calloc(1, sizeof(*e) + w->config.nodes * sizeof(e->reader[0]));
 
         static const uint8_t empty[38] = {'H', 'V', 'R', 'G',
-                                          1}; /* as after the first readmission: no term yet */
+                                          1}; /* the value after the first readmission: no term yet */
 
         assert(e);
         e->up = e->way.connected = true;
@@ -81,7 +84,7 @@ static bool goes_there(const struct exchange *x)
         return x->step == STEP_READ || x->step == STEP_SWAP;
 }
 
-/* Nothing comes back; it is given up after `dead`. */
+/* Makes the exchange time out after `dead`, without a reply. */
 static void fail(struct world *w, uint8_t node, struct exchange *x)
 {
         x->step = STEP_FAILED;
@@ -125,7 +128,7 @@ static void asked(struct world *w, void *self, uint8_t node)
                 begin_next(w, self, node);
 }
 
-/* --- there --- */
+/* --- At etcd --- */
 
 static void at_etcd(struct world *w, struct etcd *e, uint8_t node, struct exchange *x)
 {
@@ -149,7 +152,7 @@ static void at_etcd(struct world *w, struct etcd *e, uint8_t node, struct exchan
         travel(w, e, node, x);
 }
 
-/* --- back --- */
+/* --- Back at the node --- */
 
 static void tell(struct world *w, struct etcd *e, uint8_t node, struct exchange *x)
 {
@@ -193,7 +196,7 @@ static void at_node(struct world *w, struct etcd *e, uint8_t node, struct exchan
 
         if (x->life != m->life || x->life != e->reader[node].life) {
                 free(x);
-        } else if (m->paused) { /* it waits until somebody listens */
+        } else if (m->paused) { /* the reply waits until the core resumes */
                 arbiter_later(w, span_ms(5), node, 0, x);
         } else if (x->step == STEP_FAILED) {
                 give_up(w, e, node, x);
@@ -220,7 +223,7 @@ static void happens(struct world *w, void *self, struct happening *h)
                 at_node(w, self, h->node, x);
 }
 
-/* --- faults --- */
+/* --- Faults --- */
 
 static void fault(struct world *w, void *self)
 {
@@ -277,7 +280,8 @@ int64_t etcd_revision(const struct world *w)
         return ((const struct etcd *)w->arbiter_memory)->store.key_revision;
 }
 
-/* Somebody deletes the key, or puts a backup of the store back, whose revisions begin again from there. */
+/* Deletes the key, or makes or restores a backup of the store. After a restore, the revisions continue from
+ * those of the backup, so the same numbers occur again. */
 static void memory(struct world *w, void *self, enum arbiter_fate fate)
 {
         struct etcd *e = self;

@@ -1,8 +1,9 @@
-/* world_etcd.h - what scenarios do on the way to etcd; only in worlds with arbiter_etcd. */
+/* Lets scenarios control the network path to etcd. These functions require a world with arbiter_etcd. */
 #pragma once
 
 #include "world.h"
 
-/* Each request of that node takes so much longer on its way there, and back: a renewal is two. */
+/* Sets an additional delay for each request of the node (`there`) and for each reply (`back`). A lease
+ * renewal takes two requests. */
 void etcd_late(struct world *w, uint8_t node, span there, span back);
-int64_t etcd_revision(const struct world *w); /* of the key */
+int64_t etcd_revision(const struct world *w); /* the revision of the key */

@@ -1,10 +1,12 @@
+/* Injects faults of machines, disks, services and the arbiter into a simulated world, and delivers operator
+ * commands. Network faults are in world_network.c. */
 #include "world_arbiter.h"
 #include "world_engine.h"
 #include "world_migration.h"
 
 #include <string.h>
 
-/* --- machines --- */
+/* --- Machines --- */
 
 void world_power_off(struct world *w, uint8_t node)
 {
@@ -90,7 +92,7 @@ void world_pause_machine(struct world *w, uint8_t node, span length)
         world_pause_supervisor(w, node, length);
 }
 
-/* --- disks --- */
+/* --- Disks --- */
 
 void world_lose_state(struct world *w, uint8_t node)
 {
@@ -125,7 +127,7 @@ void world_disk(struct world *w, uint8_t node, span more, bool fails)
         m->disk_more = more;
         m->disk_fails = fails;
         if (fails && m->core_up && !m->paused)
-                machine_save(w, m); /* it is written now and then, though nothing is new */
+                machine_save(w, m); /* the real core also saves an unchanged state periodically */
 }
 
 void world_older_release(struct world *w, uint8_t node)
@@ -141,7 +143,7 @@ void world_later_release(struct world *w, uint8_t node)
         world_kill_core(w, node, span_ms(5 + world_random(w, 25)));
 }
 
-/* --- services --- */
+/* --- Services --- */
 
 void world_trouble(struct world *w, uint8_t node, struct trouble trouble)
 {
@@ -219,7 +221,7 @@ void world_refuse_probe(struct world *w, bool refuse)
         w->probes_see = refuse;
 }
 
-/* --- operators --- */
+/* --- Operators --- */
 
 void world_leave(struct world *w, uint8_t node)
 {
@@ -254,7 +256,7 @@ void world_upgrade(struct world *w, uint8_t node, uint32_t release)
         w->machine[node].release = release;
 }
 
-/* --- the arbiter --- */
+/* --- The arbiter --- */
 
 void world_arbiter_fault(struct world *w)
 {

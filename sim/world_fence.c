@@ -1,4 +1,4 @@
-/* Fence devices and watchdogs of a simulated world: what ends a machine from outside, in truth. */
+/* Simulates fence devices and watchdogs, which power off or reset a machine from outside. */
 #include "world_inside.h"
 
 #define FENCE_MIN_MS 20
@@ -6,7 +6,7 @@
 #define BOOT_MIN_MS  500
 #define BOOT_MAX_MS  4000
 
-/* `serial` of HAPPEN_FENCE */
+/* The values of `serial` in a HAPPEN_FENCE event. */
 enum { POWER_CUT, FENCE_TOLD_OFF, FENCE_TOLD_FAILED };
 
 static void fence_happens(struct world *w, span in, struct machine *by, uint8_t target, uint32_t what)
@@ -25,7 +25,7 @@ void machine_fence(struct world *w, struct machine *m, uint8_t target)
         span told = span_add(off, world_random_span(w, span_ms(1), span_ms(FENCE_MAX_MS)));
         bool fails = world_chance(w, w->config.fence_fails);
 
-        /* a device that says "failed" may have switched it off all the same */
+        /* A device that reports a failure may have cut the power anyway. */
         if (!fails || world_random(w, 2))
                 fence_happens(w, off, m, target, POWER_CUT);
         fence_happens(w, told, m, target, fails ? FENCE_TOLD_FAILED : FENCE_TOLD_OFF);
@@ -41,7 +41,7 @@ void world_on_fence(struct world *w, const struct happening *h)
 {
         struct machine *m = &w->machine[h->node];
 
-        if (h->serial == POWER_CUT) { /* the device does its work, whatever became of who asked it */
+        if (h->serial == POWER_CUT) { /* happens even if the requesting node has failed */
                 world_power_off(w, h->from);
                 return;
         }
@@ -58,8 +58,9 @@ void world_on_fence(struct world *w, const struct happening *h)
                                                      .text = "by the simulator"});
 }
 
-/* The supervisor feeds the dog while the lease holds or nothing is held. Standing still it feeds nobody, and
- * the dog bites `watchdog` later by its own clock, the machine's. */
+/* Starts the watchdog's countdown when the supervisor is paused. A running supervisor sends keepalives as
+ * long as the node has a lease or holds no group, but a paused one sends none. The watchdog expires after
+ * `watchdog`, measured by the machine's own clock. */
 void machine_watchdog_arm(struct world *w, struct machine *m)
 {
         instant bites = instant_add(machine_clock(w, m), w->config.watchdog);

@@ -1,4 +1,5 @@
-/* The fence arbiter of a pair, as the core keeps it: one per node, in that node's memory. */
+/* The model of the fence arbiter for two nodes. As in haven-core, each node has its own instance of the
+ * arbiter in memory. */
 #include "world_arbiter.h"
 
 #include "cluster/arbiter_fence.h"
@@ -36,7 +37,7 @@ static void fence_asked(struct world *w, void *self, uint8_t node)
         const char *text;
         instant now = machine_clock(w, m);
         struct cluster_sight sight = cluster_sight(m->brain, !node);
-        f->of[node].dead = cluster_timing(m->brain).dead; /* as it is now: it may change live */
+        f->of[node].dead = cluster_timing(m->brain).dead; /* the timeout can change at run time */
         bool begin = arbiter_fence_ask(&f->of[node], &w->todo.question, &sight, now, &a, &text);
 
         if (begin)

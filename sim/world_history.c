@@ -1,3 +1,4 @@
+/* Implements the tree of timelines that world_engine.c uses to compare replication positions. */
 #include "world_history.h"
 
 #include <assert.h>

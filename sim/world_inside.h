@@ -1,34 +1,35 @@
-/* world_inside.h - what a simulated world is made of; for the files world*.c only, everybody else reads
- * world.h.
+/* The internal data structures of a simulated world. Only the files world*.c use this header; all other code
+ * uses world.h.
  *
- * world.c            its making and end, and the loop that lets happen what is due
- * world_agenda.c     chance, clocks, and the heap of what will happen
- * world_machine.c    one node: a core, its disk, its groups
- * world_supervisor.c the actor beside the core: it lets go at the lease's end and starts the core again
- * world_network.c    packets: their copies, delays, windows, replays
- * world_arbiter.c    the third vote: a model per kind of arbiter (world_arbiter.h)
- * world_lock.c       programs that take a lock
- * world_engine.c     databases, each node's with a copy of its own; world_history.c: what those have in common
- * world_migration.c  a guest that is migrated live
- * world_fence.c      fence devices and watchdogs
- * world_faults.c     what else goes wrong, and what operators ask for
- * world_truth.c      who holds what, what must never be, and the questions about it
+ *     world.c             creation, destruction and the event loop
+ *     world_agenda.c      random numbers, clocks, and the queue of future events (the agenda)
+ *     world_machine.c     one node: its core, its disk and its groups
+ *     world_supervisor.c  the supervisor, which releases groups when the lease ends
+ *     world_network.c     packets: duplicates, delays, receive windows and replays
+ *     world_arbiter.c     the arbiters, with one model per type (world_arbiter.h)
+ *     world_lock.c        programs that take a lock
+ *     world_engine.c      databases, with one copy of the data on each node
+ *     world_history.c     the writes that these copies have in common
+ *     world_migration.c   a guest that is migrated live
+ *     world_fence.c       fence devices and watchdogs
+ *     world_faults.c      other faults, and operator commands
+ *     world_truth.c       the real holders of each group, the invariants, and queries
  *
- * There is no wall clock in it: src/cluster is given none, so a step of it changes nothing here. The boot
- * clock of each node has a rate of its own. */
+ * The wall clock is not simulated. src/cluster never receives it, so a step of the wall clock would have no
+ * effect. The boot clock of each node runs at its own rate. */
 #pragma once
 
 #include "world.h"
 
 #define STORY_MAX  (64 * 1024)
-#define EVENTS_MAX (256 * 1024)       /* 64 nodes that all speak to all at once */
-#define HELD_MAX   (WORLD_GROUPS + 1) /* groups, and the lock */
-#define REPLAY_MAX 64                 /* packets kept by whoever replays them */
+#define EVENTS_MAX (256 * 1024)       /* enough for 64 nodes that all send to each other at once */
+#define HELD_MAX   (WORLD_GROUPS + 1) /* the groups and the lock */
+#define REPLAY_MAX 64                 /* packets kept for world_replay() */
 
 enum happening_kind {
         HAPPEN_PACKET,
         HAPPEN_SAVED,
-        HAPPEN_SAVE, /* again, for it failed */
+        HAPPEN_SAVE, /* retry of a failed save */
         HAPPEN_GROUP,
         HAPPEN_CORE_BACK,
         HAPPEN_RESUME,
@@ -40,76 +41,81 @@ enum happening_kind {
         HAPPEN_WATCHDOG,
         HAPPEN_BOOT,
         HAPPEN_GUEST,
-        HAPPEN_ENGINE,  /* its turn, */
-        HAPPEN_CONFIRM, /* a follower's word to it, */
-        HAPPEN_REPORT,  /* and its to the core */
+        HAPPEN_ENGINE,  /* periodic work of an engine */
+        HAPPEN_CONFIRM, /* a replica's confirmation reaches the primary */
+        HAPPEN_REPORT,  /* an engine's report reaches the core */
 };
 
-/* One message on its way: the copies on all links, and a replayer's, share it. */
+/* A message in transit. The copies on all links and the copy that is kept for replay share one
+ * reference-counted packet. */
 struct packet {
         uint32_t users;
-        struct packet *next;    /* of those that nobody uses */
-        struct message message; /* void where it has nothing, and cut off before a document that it lacks */
+        struct packet *next;    /* link in the free list */
+        struct message message; /* unused parts are uninitialized; truncated if it has no `document` */
 };
 
+/* An event of the simulation, which waits on the agenda until it is due. */
 struct happening {
         int64_t at; /* true time */
         enum happening_kind kind;
         uint8_t node, from, link;
         uint8_t group;
         uint32_t serial;
-        uint32_t since; /* true time at which it was put there, as far as it fits */
-        uint64_t life;  /* of the core it is meant for */
+        uint32_t since; /* low 32 bits of the true time at which the event was scheduled */
+        uint64_t life;  /* `life` of the core for which the event is meant */
         union {
                 struct packet *packet;
-                void *data; /* the arbiter's */
+                void *data; /* private to the arbiter model */
         };
         struct epoch epoch;
         enum cluster_event_kind result;
         bool yes;
-        uint32_t next; /* which waits with it for a core: its slot + 1; 0: none */
+        uint32_t next; /* slot + 1 of the next event that is queued for a paused core; 0: none */
 };
 
-/* What is due next, without moving what it is: a slot of the agenda's. What is due at once comes in the order in
- * which it was put there: `since`, then `order`. */
+/* An entry of the agenda heap. It refers to its event by slot number, so that heap operations do not move the
+ * event. Events that are due at the same time fire in the order in which they were scheduled: by `since`,
+ * then by `order`. */
 struct agenda_entry {
         int64_t at;
         uint32_t since, order, slot;
 };
 
+/* The real state of one group on one machine. */
 struct held {
-        bool exclusive;  /* holds in truth: exclusively, */
-        bool everywhere; /* or it was started to run everywhere */
+        bool exclusive;  /* the group's exclusive resources are active here */
+        bool everywhere; /* the group was started as an `everywhere` group */
         bool starting, stopping;
-        bool waiting;   /* starting, until the node can serve it */
-        bool releasing; /* its core has begun to let go of it: no longer HELD in the ledger */
-        bool orphan;    /* left by a havend that died: no supervisor knows of it */
+        bool waiting;   /* the start is waiting for a missing prerequisite */
+        bool releasing; /* the core has begun the release, so shared memory no longer says HELD */
+        bool orphan;    /* left by a havend that died, and unknown to any supervisor */
         struct epoch epoch;
-        uint64_t job; /* the newest action; results of older ones are dropped */
-        instant gate; /* while the kernel lets its address through, whoever stands still */
+        uint64_t job; /* ID of the newest action; results of older ones are dropped */
+        instant gate; /* when the eBPF lease filter blocks the address, even if haven hangs */
 };
 
-/* The guest of world_migration.h on one machine. */
+/* The state of the migrating guest (world_migration.h) on one machine. */
 struct guest {
         bool runs;
-        bool complete;  /* it was started here, or migrate_from has succeeded */
-        bool connected; /* a transfer to `target` is under way */
+        bool complete;  /* the guest was started here, or migrate_from has succeeded */
+        bool connected; /* a transfer to `target` is in progress */
         uint8_t target;
         uint64_t attempt; /* the job of the latest migrate_to */
-        uint64_t agent;   /* the same while the agent is running; otherwise 0 */
+        uint64_t agent;   /* equals `attempt` while the agent is running; otherwise 0 */
 };
 
-/* What a node's transport knows of a sender (src/heartbeat/window.c). */
+/* A node's receive window for one sender, as in src/heartbeat/window.c. */
 struct hearing {
         struct incarnation of;
         uint32_t seq, link[WORLD_LINKS];
 };
 
 struct machine {
-        /* looked at before each happening: together */
+        /* The event loop reads the first fields before every event, so they are kept together. */
         bool powered, core_up, paused, supervisor_paused;
-        int64_t due;        /* true time of the next CLUSTER_EV_TIME */
-        int64_t release_at; /* true time at which the supervisor lets go, if nothing renews the lease */
+        int64_t due; /* true time of the next CLUSTER_EV_TIME */
+        /* true time at which the supervisor releases the groups, unless the lease is renewed */
+        int64_t release_at;
 
         bool detached; /* no havend runs, but its ledger is kept */
         uint32_t supervisor_pauses;
@@ -117,48 +123,47 @@ struct machine {
         double clock_rate, clock_inverse;
         uint64_t boot;
         uint32_t core;
-        uint64_t life; /* counts cores over all boots: packets and results are for one of them */
+        uint64_t life; /* identifies the running core across all boots, to detect stale events */
         struct cluster *brain;
         bool state_valid;
         bool writes;
         bool disk_fails;
-        int64_t save_again; /* true time of the next try */
-        bool older; /* it is of the release before: what that does not know, it neither says nor hears */
+        int64_t save_again; /* true time of the next attempt to save */
+        bool older;         /* runs the older release, which neither sends nor receives newer fields */
         span disk_more;
         struct cluster_promise ledger;
         struct held held[HELD_MAX];
         struct guest guest;
-        bool asks; /* its program wants the lock */
-        uint32_t
-                waiting; /* in the sockets of a core that stands still: the first one's slot + 1; 0: nothing */
+        bool asks;        /* the node's program requests the lock */
+        uint32_t waiting; /* slot + 1 of the first packet queued for a paused core; 0: none */
         bool unfit[WORLD_GROUPS], unable[WORLD_GROUPS], backlog[WORLD_GROUPS];
         bool lacks_storage;
-        span release_late; /* how long it takes to, this time */
+        span release_late; /* random extra delay of the supervisor's next release */
         struct trouble trouble;
-        uint32_t release;      /* of haven that runs here */
-        uint32_t file;         /* its configuration, */
-        uint32_t file_used;    /* and the one that its core has read */
-        uint64_t named;        /* the nodes in it */
-        uint8_t settings_used; /* of its two, by the running brain */
-        uint32_t said;         /* messages in this second of true time */
+        uint32_t release;      /* the haven release, as for world_upgrade() */
+        uint32_t file;         /* the configuration on disk, as for world_configure() */
+        uint32_t file_used;    /* the configuration that the core has loaded */
+        uint64_t named;        /* bit i: the configuration lists node i */
+        uint8_t settings_used; /* which of the node's two settings the state machine uses */
+        uint32_t said;         /* messages sent in the current second of true time */
         int64_t said_second;
-        struct version seen, seen_committed; /* of its document, after the step before */
+        struct version seen, seen_committed; /* versions of the replicated state after the previous step */
         bool seen_leading;
         uint32_t seen_term;
-        uint64_t kept_boot; /* the count of boots on `kept` */
+        uint64_t kept_boot; /* the boot counter that belongs to `kept` */
 
-        /* large */
+        /* The large fields come last. */
         struct hearing hearing[WORLD_NODES];
-        struct cluster_state disk, writing, kept; /* kept: a copy of its disk */
+        struct cluster_state disk, writing, kept; /* `kept` is a backup of `disk` */
 };
 
-/* What one node has sent to another that does not answer: it waits in the sender's kernel. */
+/* The packets that wait in the sender's kernel because the destination does not respond. */
 struct unanswered {
         int64_t since; /* true time */
         uint32_t packets;
 };
 
-/* A committed version and what stood in it, to see that it never stands for two contents. */
+/* A committed version and a digest of its content, to check that one version never has two contents. */
 struct commit {
         struct version version;
         uint64_t digest;
@@ -167,26 +172,26 @@ struct commit {
 
 struct world {
         struct world_config config;
-        struct cluster_settings (*settings)[2]; /* of each node */
+        struct cluster_settings (*settings)[2]; /* two per node, so that a reload can be rejected */
         uint64_t random;
         int64_t now;
         uint64_t order;
-        struct machine *machine; /* of each node */
+        struct machine *machine; /* one per node */
         bool cut[WORLD_NODES][WORLD_NODES][WORLD_LINKS];
         struct unanswered unanswered[WORLD_NODES][WORLD_NODES][WORLD_LINKS];
         span delay[WORLD_NODES][WORLD_NODES];
         void *arbiter_memory;
-        struct engines *engines; /* of each group that has copies; NULL: none has */
+        struct engines *engines; /* one per group with replicated data; NULL: no such group */
         bool was_plain;    /* a node has had FILE_PLAIN, so the invariants of world_replicas.h do not apply */
         uint64_t chosen;   /* nodes that an operator has promoted */
-        uint32_t flapping; /* flaps of an earlier number are over */
-        int64_t apart;     /* when somebody was last cut off from another, or stood still */
+        uint32_t flapping; /* generation number; flap events of earlier generations are ignored */
+        int64_t apart;     /* when a node was last cut off from another or paused; -1: never */
         bool probes_see;
-        span dead_most; /* of all files so far */
+        span dead_most; /* longest failure timeout of any configuration so far */
         struct packet *spare;
         struct packet *replay[REPLAY_MAX];
         uint32_t replay_next;
-        struct message message; /* being said */
+        struct message message; /* buffer for the message that is being sent */
         size_t event_count;
         struct agenda_entry *agenda; /* a heap, earliest first */
         struct happening *slot;
@@ -195,14 +200,14 @@ struct world {
         int64_t unheld[WORLD_GROUPS], both[WORLD_GROUPS], closed[WORLD_GROUPS];
         int64_t both_since[WORLD_GROUPS], both_longest;
         uint32_t starts[HELD_MAX];
-        int64_t started[HELD_MAX]; /* when it was last started or restarted */
-        int64_t gone[HELD_MAX];    /* when a holder last ceased to be one */
+        int64_t started[HELD_MAX]; /* when each group was last started or restarted */
+        int64_t gone[HELD_MAX];    /* when each group last lost a holder */
         uint32_t moves[HELD_MAX];
         uint8_t last_holder[HELD_MAX];
         struct commit commit[COMMITS_MAX];
         uint32_t commit_count;
-        struct version committed; /* the newest, by any leader */
-        uint32_t said_most;       /* messages of one node to one peer in one second */
+        struct version committed; /* the newest version that any leader has committed */
+        uint32_t said_most;       /* see world_said_most() */
         uint32_t violations[VIOLATION_COUNT], admitted;
         uint64_t steps, packets;
         char violation[256];
@@ -211,22 +216,26 @@ struct world {
         struct todo todo;
 };
 
-/* --- agenda --- */
+/* --- Agenda --- */
 
 bool world_chance(struct world *w, double p);
 span world_random_span(struct world *w, span from, span to);
-/* What the clock of this machine shows now, and the true time at which it will show `t`. */
+/* Returns the current time on the machine's clock. */
 instant machine_clock(const struct world *w, const struct machine *m);
+/* Returns the true time at which the machine's clock will show `t`. */
 int64_t machine_truth(const struct machine *m, instant t);
-/* Puts `h` on the agenda, `in` from now. What it points to is its own from then on. */
+/* Schedules `h` after the delay `in`. The agenda takes ownership of the packet reference or the data in
+ * `h`. */
 void world_happen(struct world *w, span in, struct happening h);
-struct happening world_next_happening(struct world *w); /* takes the earliest off; there must be one */
-/* Its core stands still: `h` is looked for every 200 us from now on, until machine_wakes(). */
+struct happening world_next_happening(struct world *w); /* removes the earliest event, which must exist */
+/* Queues `h` for a paused core. The event behaves as if its delivery were retried every 200 us until
+ * machine_wakes() is called. */
 void machine_keep(struct world *w, struct machine *m, const struct happening *h);
-/* What waits for it comes when it is next looked for, at `from` or later. */
+/* Ends the pause of the core. Each queued event is delivered at its first retry at or after the true time
+ * `from`. */
 void machine_wakes(struct world *w, struct machine *m, int64_t from);
 
-/* --- machine --- */
+/* --- Machine --- */
 
 uint64_t world_founders(const struct world *w);
 
@@ -238,65 +247,73 @@ static inline const struct cluster_settings *machine_settings(const struct world
 {
         return &w->settings[m - w->machine][m->settings_used];
 }
-/* Tells the core one event, whose time it fills in, and does what it asks for. Nothing if it is down or paused. */
+/* Sets the time in `ev`, passes the event to the state machine, and carries out the resulting actions. Does
+ * nothing if the core is down or paused. */
 void machine_step(struct world *w, struct machine *m, struct cluster_event *ev);
 void machine_boot(struct world *w, struct machine *m);
-/* Begins to write what its brain wants to keep, unless that is under way. */
+/* Begins to write the node's state file, unless a write is already in progress. */
 void machine_save(struct world *w, struct machine *m);
-/* A new havend on a machine that went on running. */
+/* Starts a new havend on a machine that is already powered on. */
 void machine_boot_haven(struct world *w, struct machine *m);
 void machine_boot_core(struct world *w, struct machine *m, bool first);
-/* Whether it can serve the group, as its engine says it. */
+/* Tells the core whether the node is eligible for the group, and continues a start that was waiting for a
+ * prerequisite. */
 void machine_tell_fit(struct world *w, struct machine *m, uint8_t g);
 void machine_kill_core(struct world *w, struct machine *m, span back_after);
-/* The index of this group of the world in the node's settings; -1: it does not know it */
+/* Returns the index of the world's group `g` in the node's settings, or -1 if the settings do not have the
+ * group. */
 int machine_group(const struct world *w, const struct machine *m, uint8_t g);
 
-/* --- the lock --- */
+/* --- The lock --- */
 
-/* To a core that has just started, too. */
+/* Tells the core whether the node's program requests the lock. Also called for a core that has just
+ * started. */
 void machine_tell_asks(struct world *w, struct machine *m);
-/* Whether one of those who ask has it, or nobody does. */
+/* Returns whether exactly one requesting node holds the lock, or no node requests or holds it. */
 bool lock_settled(const struct world *w);
 
-/* --- supervisor --- */
+/* --- Supervisor --- */
 
-/* When it will let go: to be called when the lease or what is held has changed. */
+/* Recomputes when the supervisor will release the node's groups. Must be called whenever the lease or the set
+ * of held groups has changed. */
 void supervisor_watch(struct world *w, struct machine *m);
-/* It is time: whatever is still held is taken from the core. */
+/* Releases all groups that the node still holds. Called when `release_at` is reached. */
 void supervisor_release(struct world *w, struct machine *m);
 
-/* --- fence devices and watchdogs --- */
+/* --- Fence devices and watchdogs --- */
 
 void machine_fence(struct world *w, struct machine *m, uint8_t target);
 void machine_watchdog_arm(struct world *w, struct machine *m);
-/* For the fence arbiter, if that is the world's. */
+/* Passes the result of a fencing operation to the fence arbiter, if the world uses that arbiter. */
 void world_fence_told(struct world *w, uint8_t node, bool off);
-void world_fence_confirmed(struct world *w, uint8_t by,
-                           uint8_t node); /* a person says on `by` that it is off */
+/* Tells the fence arbiter on node `by` that an operator has confirmed that `node` is off. */
+void world_fence_confirmed(struct world *w, uint8_t by, uint8_t node);
 void world_on_fence(struct world *w, const struct happening *h);
 void world_on_watchdog(struct world *w, const struct happening *h);
 
-/* --- network --- */
+/* --- Network --- */
 
 void world_send(struct world *w, uint8_t from, uint8_t to, const struct message *m);
 void world_deliver(struct world *w, const struct happening *h);
-void packet_drop(struct world *w, struct packet *p); /* one user less; NULL: nothing */
+void packet_drop(struct world *w, struct packet *p); /* drops one reference; `p` may be NULL */
 void packets_end(struct world *w);
-bool world_cut_off(const struct world *w, uint8_t from, uint8_t to); /* on every link */
+bool world_cut_off(const struct world *w, uint8_t from, uint8_t to); /* all links are cut */
 void world_flap(struct world *w, const struct happening *h);
 
-/* --- truth --- */
+/* --- Real state and invariants --- */
 
 const char *world_name(const struct world *w, uint8_t node);
 void world_violate(struct world *w, enum violation v, const char *what, uint8_t a, uint8_t b);
-/* How many powered nodes hold it; the first and the last of them, unset when there are fewer. */
+/* Returns the number of nodes that hold the group. *ret_first is set to the first holder, if any. *ret_second
+ * is set to the last holder if there are several. */
 int world_holders(const struct world *w, uint8_t g, uint8_t *ret_first, uint8_t *ret_second);
-/* To be called before anything changes that is summed up over time. */
+/* Updates the time statistics up to the true time `until`. Must be called before any change that affects
+ * them. */
 void world_account(struct world *w, int64_t until);
-/* To be called before a fault ends. */
+/* Records the current time in `apart` if any node is cut off or paused. Must be called before such a fault
+ * ends. */
 void world_note_apart(struct world *w);
 void world_check_step(struct world *w, struct machine *m);
-/* To be called before the group is started. */
+/* Checks the start order of the groups. Must be called before group `g` is started. */
 void world_check_order(struct world *w, const struct machine *m, uint8_t g);
 void machine_set_exclusive(struct world *w, struct machine *m, uint8_t g, bool held);

@@ -1,5 +1,5 @@
-/* Programs that take a lock, one on each node: they ask, have it, and give it back. Who has it believes so until
- * the lease ends that its node's page shows, whoever stands still (src/core/page.c). */
+/* Simulates one program on each node that requests, holds and releases a lock. A program considers itself the
+ * holder until the lease in its node's status file ends (src/core/page.c), even if haven is paused. */
 #include "world_inside.h"
 
 #include "base/text.h"
@@ -47,7 +47,8 @@ bool lock_settled(const struct world *w)
         int holders = world_holders(w, WORLD_LOCK, &a, &b);
         bool asked = false;
 
-        /* who has never seen all members together has no locks yet */
+        /* Locks are not available until the leader has seen all members together and raised the feature
+         * level. */
         if (!w->config.locks || world_feature_level(w) < FEATURE_LOCKS)
                 return true;
         for (uint8_t i = 0; i < w->config.nodes; i++)

@@ -1,3 +1,5 @@
+/* Simulates one node. This file takes the role of haven-core: it builds the node's settings, passes events to
+ * the state machine, and carries out the resulting actions. */
 #include "world_arbiter.h"
 #include "world_engine.h"
 #include "world_migration.h"
@@ -10,7 +12,7 @@
 static void do_todo(struct world *w, struct machine *m);
 static void machine_end_core(struct world *w, struct machine *m);
 
-/* --- what a node's configuration says --- */
+/* --- Configuration --- */
 
 uint32_t world_group_id(uint8_t group)
 {
@@ -45,7 +47,7 @@ static void make_group(const struct world_config *c, uint32_t file, uint8_t g, s
         group->id = world_group_id(g);
         for (uint8_t i = 0; i < c->nodes; i++)
                 group->node[i] = (uint8_t)((g + (turned ? c->nodes - i : i)) % c->nodes);
-        if (group->everywhere && file & 2) /* the last one leaves the list */
+        if (group->everywhere && file & 2) /* removes the last node from the list */
                 for (uint8_t i = 0, n = group->node_count--, to = 0; i < n; i++)
                         if (group->node[i] != c->nodes - 1)
                                 group->node[to++] = group->node[i];
@@ -67,13 +69,15 @@ static void make_group(const struct world_config *c, uint32_t file, uint8_t g, s
         group->fences_after_stop_failure = g == 0 && c->fences_after_stop_failure;
 }
 
-/* What a release of haven says of itself and understands: one place, for rolling upgrades. */
+/* Applies the settings that depend on the haven release. All differences for rolling upgrades are defined
+ * here. */
 static void settings_of_release(uint32_t release, struct cluster_settings *s)
 {
         s->feature_level = (uint8_t)(FEATURE_NEWEST + release);
 }
 
-/* It cannot read a file with a group whose nodes have copies, and goes on with one of before. */
+/* Applies the settings of the first release. That release cannot read a configuration in which a group has
+ * replicated data, so it continues with an earlier configuration that lacks the group. */
 static void settings_of_first_release(const struct world *w, struct cluster_settings *s)
 {
         struct cluster_group *unknown = &s->group[0];
@@ -112,7 +116,8 @@ static void make_settings(const struct world *w, const struct machine *m, struct
                 .initial_standby = c->initial_standby,
                 .vacant = world_all_nodes(w) & ~m->named,
                 .config = 1 + m->file + (m->named << 8),
-                /* whoever does not know a group cannot keep others apart from it */
+                /* Omit no group if there are constraints, because a node cannot enforce them for a group that
+                 * it does not know. */
                 .group_count = (uint8_t)(c->groups - (m->file & 4 && c->groups > 1 && !c->words)),
         };
         if (c->arbiter)
@@ -122,7 +127,7 @@ static void make_settings(const struct world *w, const struct machine *m, struct
         s->fenceable = c->fence ? world_all_nodes(w) : 0;
         s->unfencing = c->unfence ? world_all_nodes(w) : 0;
         for (uint8_t i = 0; i < c->nodes; i++)
-                s->fence_delay[i] = span_ms(2000); /* longer than a device takes */
+                s->fence_delay[i] = span_ms(2000); /* longer than a fence device takes */
         for (uint8_t i = 0; i < c->nodes; i++)
                 if (i < sizeof(names) / sizeof(names[0]))
                         text_copy(s->node_name[i], CLUSTER_NAME, names[i]);
@@ -141,7 +146,7 @@ static void make_settings(const struct world *w, const struct machine *m, struct
                 settings_of_first_release(w, s);
 }
 
-/* The world's groups are in the order of their names, and so are a node's. */
+/* The groups of the world and of each node are both sorted by name, so their indices agree. */
 int machine_group(const struct world *w, const struct machine *m, uint8_t g)
 {
         const struct cluster_settings *s = machine_settings(w, m);
@@ -161,7 +166,7 @@ void world_configure(struct world *w, uint8_t node, uint32_t file, bool reload)
                 return;
         make_settings(w, m, next);
         if (cluster_reconfigure(m->brain, next) != 0)
-                return; /* a group that is held is not in it: refused, and the old one goes on */
+                return; /* rejected, for example as a held group is missing; the old settings stay */
         m->settings_used = !m->settings_used;
         m->file_used = file;
         machine_step(w, m, &(struct cluster_event){.kind = CLUSTER_EV_TIME});
@@ -174,7 +179,7 @@ bool world_file_waits(const struct world *w, uint8_t node)
         return m->core_up && m->file_used != m->file;
 }
 
-/* --- a turn of its core --- */
+/* --- One iteration of the core's event loop --- */
 
 void machine_step(struct world *w, struct machine *m, struct cluster_event *ev)
 {
@@ -297,7 +302,7 @@ void machine_tell_fit(struct world *w, struct machine *m, uint8_t g)
                                                                    : "all is there"});
 }
 
-/* What src/core/locks.c does. */
+/* Carries out an action on the lock, as src/core/locks.c does. */
 static void do_lock(struct world *w, struct machine *m, const struct cluster_action *a)
 {
         struct held *h = &m->held[WORLD_LOCK];
@@ -312,7 +317,8 @@ static void do_lock(struct world *w, struct machine *m, const struct cluster_act
                 supervisor_watch(w, m);
                 result = CLUSTER_EV_STOPPED;
         } else if (a->kind == ACTION_START && h->orphan) {
-                machine_set_exclusive(w, m, WORLD_LOCK, false); /* its time is over, as the page showed it */
+                /* the old lease in the status file has expired */
+                machine_set_exclusive(w, m, WORLD_LOCK, false);
         }
         if (a->kind == ACTION_START && m->asks) {
                 h->starting = true;
@@ -343,7 +349,7 @@ static void start_group(struct world *w, struct machine *m, const struct cluster
         h->everywhere = machine_settings(w, m)->group[a->group].everywhere;
         machine_set_exclusive(w, m, a->group, true);
         h->waiting = m->unable[a->group];
-        if (engine_has(w, a->group) && (h->waiting || !fails)) /* it says so when it leads */
+        if (engine_has(w, a->group) && (h->waiting || !fails)) /* the engine reports the start itself */
                 engine_lead(w, m, a->group, a->epoch);
         else if (!h->waiting)
                 group_result(w, m, a->group, took, fails ? CLUSTER_EV_START_FAILED : CLUSTER_EV_STARTED);
@@ -369,7 +375,7 @@ static void do_action(struct world *w, struct machine *m, const struct cluster_a
         struct held *h = &m->held[a->group];
 
         if (a->kind == ACTION_ANNOUNCE || a->kind == ACTION_ASK || a->kind == ACTION_ASK_NO_MORE)
-                return; /* nothing of it changes hands */
+                return; /* these actions do not affect which node holds a group */
         if (a->kind == ACTION_FENCE) {
                 machine_fence(w, m, a->node);
                 return;
@@ -421,7 +427,7 @@ static void write_ledger(struct world *w, struct machine *m)
         bool lease_moved = deadline.us != m->ledger.lease_end.us;
 
         if (!instant_before(machine_clock(w, m), m->ledger.lease_end))
-                world_account(w, w->now); /* gates are closed up to now */
+                world_account(w, w->now); /* account for the time without a lease */
         memcpy(&m->ledger, p,
                offsetof(struct cluster_promise, tenure) + p->tenure_count * sizeof(p->tenure[0]));
         m->ledger.lease_end = deadline;
@@ -450,7 +456,8 @@ static void exit_core(struct world *w, struct machine *m)
 
 static void do_todo(struct world *w, struct machine *m)
 {
-        const struct todo *todo = &w->todo; /* until the last line: the arbiter's answer is the next step */
+        /* valid until the arbiter is called, which may run the next step */
+        const struct todo *todo = &w->todo;
         const struct arbiter_model *arbiter = w->config.arbiter;
 
         write_ledger(w, m);
@@ -475,11 +482,12 @@ static void do_todo(struct world *w, struct machine *m)
                 arbiter->asked(w, w->arbiter_memory, machine_index(w, m));
 }
 
-/* --- its starts and ends --- */
+/* --- Starting and stopping a node --- */
 
-/* Whether a group that the file does not name is free in the ledger, as in src/core/turn.c: it was never
- * held, or the supervisor has let go of it. What is exclusive in its data may run outside of what that kills.
- */
+/* Returns whether shared memory shows a group that is not in the configuration as free, as in
+ * src/core/turn.c. The group is free if it was never held, or if the supervisor has released it. The latter
+ * does not apply to exclusive data, whose resources may run outside the processes that the supervisor
+ * kills. */
 static bool let_go(const struct world *w, const struct machine *m, uint8_t g, const struct cluster_tenure *t)
 {
         if (t->hold == HOLD_NONE || t->hold == HOLD_WARM)
@@ -495,7 +503,8 @@ static bool is_free(const struct world *w, const struct machine *m, const struct
         for (uint8_t g = 0; g < w->config.groups; g++)
                 if (t->group == world_group_id(g))
                         return machine_group(w, m, g) < 0 && let_go(w, m, g, t);
-        /* What a first release has in the place of a group with copies: no node may have it, and so none has held it */
+        /* The first release has a placeholder instead of a group with replicated data. The placeholder has an
+         * empty node list, so no node has ever held it. */
         return !m->older;
 }
 
@@ -506,8 +515,9 @@ static void forget_released(const struct world *w, const struct machine *m, stru
                         p->tenure[i].hold = HOLD_NONE;
 }
 
-/* What runs everywhere or on a detached node, no lease ends: a core whose file does not name it any more goes on with the file
- * before (src/core/before.c). */
+/* Chooses the configuration for a new core. The end of a lease does not stop an `everywhere` group or a group
+ * on a detached node. If such a group is running and is missing from the file, the core therefore continues
+ * with the previous configuration (src/core/before.c). */
 static void choose_file(const struct world *w, struct machine *m)
 {
         const struct held *last = &m->held[w->config.groups - 1];
@@ -548,7 +558,7 @@ void machine_boot_core(struct world *w, struct machine *m, bool first)
         machine_tell_asks(w, m);
         if (w->config.unfence)
                 world_storage(w, machine_index(w, m), !m->lacks_storage);
-        if (w->config.watchdog.us) /* time, stretched as the edge does it */
+        if (w->config.watchdog.us) /* the timeout is extended for drift, as in haven-core */
                 machine_step(w, m,
                              &(struct cluster_event){.kind = CLUSTER_EV_WATCHDOG,
                                                      .wait = timing_stretched(w->config.watchdog)});
@@ -578,7 +588,7 @@ static void machine_end_core(struct world *w, struct machine *m)
         machine_wakes(w, m, w->now + 1);
         m->life++;
         for (uint8_t g = 0; g < HELD_MAX; g++)
-                m->held[g].job = ++w->order; /* nobody waits for what was under way */
+                m->held[g].job = ++w->order; /* discards the results of pending actions */
         supervisor_watch(w, m);
         if (w->config.arbiter && w->config.arbiter->dies)
                 w->config.arbiter->dies(w, w->arbiter_memory, node, false);

@@ -1,5 +1,5 @@
-/* What operators change in a cluster that runs: the timing in its files, and the release of haven on its
- * nodes. */
+/* Simulates an operator's changes to a running cluster: the timing, the list of members, and the haven
+ * release on each node. */
 #include "world_inside.h"
 
 struct timing world_file_timing(const struct world_config *c, uint32_t file)
@@ -8,7 +8,7 @@ struct timing world_file_timing(const struct world_config *c, uint32_t file)
 
         if (file & FILE_SLOW)
                 dead *= 4;
-        if (file & FILE_QUICK && heartbeat > 50000) { /* no quicker than a machine can */
+        if (file & FILE_QUICK && heartbeat > 50000) { /* no faster than a real machine can manage */
                 heartbeat = heartbeat * 2 / 5;
                 dead = dead * 2 / 5;
         }

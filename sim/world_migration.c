@@ -1,8 +1,9 @@
-/* The agent connects to the target after a delay. From then on, the hypervisors transfer the guest whatever becomes of the agent,
- * of haven and of the links between the nodes. Only a stop of the guest or a loss of power, on either side, breaks the transfer. */
+/* The model of a live migration. The agent connects to the target after a delay. From then on, the
+ * hypervisors transfer the guest regardless of the agent, of haven and of the links between the nodes. Only a
+ * stop of the guest or a loss of power, on either side, aborts the transfer. */
 #include "world_migration.h"
 
-enum { CONNECT, TRANSFER, CHECK }; /* `link` of HAPPEN_GUEST */
+enum { CONNECT, TRANSFER, CHECK }; /* values of `link` in a HAPPEN_GUEST event */
 
 static void later(struct world *w, const struct machine *m, span in, uint8_t what, uint64_t attempt)
 {
@@ -90,7 +91,7 @@ void guest_act(struct world *w, struct machine *m, const struct cluster_action *
                 guest->agent = guest->attempt = m->held[0].job;
                 guest->target = a->node;
                 guest->connected = false;
-                span slowest = span_ms(world_random(w, 2) ? 200 : 1500); /* longer than a lease */
+                span slowest = span_ms(world_random(w, 2) ? 200 : 1500); /* can be longer than a lease */
                 later(w, m, span_add(world_random_span(w, span_ms(1), slowest), m->trouble.connect_more),
                       CONNECT, guest->attempt);
         } else {
@@ -111,7 +112,7 @@ static void transfer(struct world *w, struct machine *m)
                 target->complete = false;
         }
         if (guest->agent != m->held[0].job)
-                return; /* nobody waits for the result */
+                return; /* the agent is gone, so no result is reported */
         if (sent && !world_chance(w, w->config.start_fails))
                 report(w, m, CLUSTER_EV_MIGRATED, true);
         else

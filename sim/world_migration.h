@@ -1,4 +1,4 @@
-/* world_migration.h - live migration of group0, whose resource is a guest that a hypervisor runs. */
+/* Simulates the live migration of group0, whose resource is a guest that a hypervisor runs. */
 #pragma once
 
 #include "world_inside.h"
@@ -10,11 +10,12 @@ static inline bool guest_is(const struct world *w, uint8_t g)
 
 void guest_act(struct world *w, struct machine *m, const struct cluster_action *a);
 void guest_happens(struct world *w, const struct happening *h);
-/* The node starts the guest, unless it is running there. */
+/* Starts the guest on the node, unless it is already running there. */
 void guest_start(struct world *w, struct machine *m);
-/* The node's health check, or a new core, finds out whether the guest is running. Returns false if the group has to stop. */
+/* Checks whether the guest is running, as a health check or a new core does, and restarts it if that is
+ * allowed. Returns false if the group has to stop. */
 bool guest_recover(struct world *w, struct machine *m);
-/* The agent's migrate_to is killed. */
+/* Kills the agent's migrate_to action. */
 void guest_kill_agent(struct machine *m);
-/* The guest is stopped on that node, which also breaks the transfers from and to it. */
+/* Stops the guest on the node, which also aborts any transfer from or to the node. */
 void guest_stop(struct world *w, struct machine *m);

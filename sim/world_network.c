@@ -1,3 +1,5 @@
+/* Simulates the heartbeat network: packet loss, duplication, delays, replays, send buffers, receive windows
+ * and partitions. */
 #include "world_inside.h"
 
 #include <assert.h>
@@ -6,9 +8,10 @@
 
 #define WINDOW_LAG 64 /* as in src/heartbeat/window.h */
 
-/* --- packets --- */
+/* --- Packets --- */
 
-/* Few have a document: the others are cut off before it, and used again. */
+/* Allocates a packet. Few messages carry the replicated state. All other packets are allocated without that
+ * large field, and are reused through a free list. */
 static struct packet *packet_new(struct world *w, bool document)
 {
         struct packet *p = document ? NULL : w->spare;
@@ -21,7 +24,7 @@ static struct packet *packet_new(struct world *w, bool document)
         return p;
 }
 
-/* What is void in it is most of it, and not copied. */
+/* Copies a message into a new packet. Most of a message is unused, and only the used parts are copied. */
 static struct packet *packet_of(struct world *w, const struct message *m)
 {
         struct packet *p = packet_new(w, m->has_document);
@@ -68,12 +71,13 @@ static void put_on_its_way(struct world *w, struct packet *p, uint8_t link, span
                                         .packet = p});
 }
 
-/* In Linux what is for a machine that does not answer ARP waits for that answer, in the send buffer of the
- * socket, and is given up after a while. */
+/* On Linux, a packet for a machine that does not answer ARP waits in the socket's send buffer until an answer
+ * arrives. The kernel discards the packet after a timeout. */
 #define BUFFER_MOST 150
 #define GIVEN_UP    span_s(3)
 
-/* A socket for each peer, as src/heartbeat/udp.c has it. */
+/* Returns the number of packets in the send buffer. Each peer has its own socket, as in
+ * src/heartbeat/udp.c. */
 static uint32_t in_buffer(const struct world *w, uint8_t from, uint8_t to, uint8_t link)
 {
         return w->unanswered[from][to][link].packets;
@@ -91,7 +95,7 @@ static bool finds_room(struct world *w, uint8_t from, uint8_t to, uint8_t link)
         return room;
 }
 
-/* Somebody on the way keeps some, to bring them again. */
+/* Keeps a reference to the packet, so that world_replay() can deliver it again. */
 static void keep_for_replay(struct world *w, struct packet *p)
 {
         struct packet **place = &w->replay[w->replay_next++ % REPLAY_MAX];
@@ -125,9 +129,9 @@ void world_send(struct world *w, uint8_t from, uint8_t to, const struct message 
         if (p && w->config.keeps && ++w->packets % 16 == 0)
                 keep_for_replay(w, p);
         packet_drop(w, p);
-        if (!leaves && w->machine[to].powered) /* a full buffer parts them as a cut does */
+        if (!leaves && w->machine[to].powered) /* a full buffer separates nodes as a cut does */
                 w->apart = w->now;
-} /* those on their way hold it: NOLINT(clang-analyzer-unix.Malloc) */
+} /* the agenda holds references: NOLINT(clang-analyzer-unix.Malloc) */
 
 void world_replay(struct world *w)
 {
@@ -138,7 +142,7 @@ void world_replay(struct world *w)
         }
 }
 
-/* --- their arrival, through the receiver's window --- */
+/* --- Delivery through the receive window --- */
 
 enum verdict { IS_NEW, IS_COPY, IS_REFUSED };
 
@@ -188,7 +192,7 @@ void world_deliver(struct world *w, const struct happening *h)
         }
 }
 
-/* --- cuts and delays --- */
+/* --- Cuts and delays --- */
 
 bool world_cut_off(const struct world *w, uint8_t from, uint8_t to)
 {
@@ -229,7 +233,7 @@ void world_calm(struct world *w)
         w->config.delay_max = span_us(400);
 }
 
-/* --- flapping: a node that is cut off and back, again and again --- */
+/* --- Flapping: a node is repeatedly isolated and reconnected --- */
 
 void world_flap_node(struct world *w, uint8_t node, uint32_t times, span each)
 {

@@ -1,3 +1,4 @@
+/* Checks rules K9 to K11 of docs/rules.md for the simulated databases. */
 #include "world_replicas.h"
 
 void replicas_check_wait(struct world *w, uint8_t node, uint64_t waits)

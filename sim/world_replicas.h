@@ -1,11 +1,13 @@
-/* world_replicas.h - the invariants of asynchronous replicas, replicas that are never promoted, and strict mode. */
+/* Checks the invariants of asynchronous replicas, replicas that are never promoted, and strict mode.
+ * world_engine.c calls these functions. */
 #pragma once
 
 #include "world_inside.h"
 
-/* K9: the engine on `node` waits for these nodes. */
+/* Checks K9 when the primary on `node` waits for the nodes in `waits`. */
 void replicas_check_wait(struct world *w, uint8_t node, uint64_t waits);
-/* K10: the engine on `node` becomes the primary; `accepted`: on an operator's command. */
+/* Checks K10 when the engine on `node` becomes the primary. `accepted` means that an operator has ordered the
+ * promotion. */
 void replicas_check_promotion(struct world *w, uint8_t node, bool accepted);
-/* K11: the engine on `node` acknowledges a write that these nodes have confirmed. */
+/* Checks K11 when the primary on `node` acknowledges a write that the nodes in `confirmed` have confirmed. */
 void replicas_check_write(struct world *w, uint8_t node, uint64_t confirmed);

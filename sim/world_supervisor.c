@@ -1,6 +1,7 @@
-/* The supervisor, an actor of its own: it reads the ledger, and when the lease in it is over and something is
- * still held, it takes that away and ends the core (src/supervisor/release.c). It stands still by
- * itself, or with the core; then only the kernel's gate is left (held.gate). */
+/* Simulates the supervisor, which acts independently of the core. If the lease in shared memory has ended and
+ * a group is still held, the supervisor releases the group and kills the core (src/supervisor/release.c). The
+ * supervisor can be paused alone or together with the core. While it is paused, only the eBPF lease filter
+ * (`gate` in struct held) enforces the lease. */
 #include "world_inside.h"
 #include "world_migration.h"
 
@@ -9,9 +10,10 @@ static bool in_ledger(const struct held *h)
         return h->exclusive && !h->everywhere && !h->orphan;
 }
 
-/* A release that a core goes on with is its own: of what is exclusive in its address the supervisor takes the
- * address away by then, and nothing else. For data a watchdog is not fed meanwhile, and ends it with the
- * machine; that end is played as the supervisor's. */
+/* Returns whether a running core is releasing the group and is left to finish. When the lease ends, the
+ * supervisor then removes only the addresses of a group without exclusive data. With a watchdog, the
+ * keepalives stop during such a release, and the watchdog resets the machine. The simulator models that reset
+ * as a release by the supervisor. */
 static bool is_the_cores(const struct world *w, const struct machine *m, const struct held *h)
 {
         return m->core_up && h->releasing && !w->config.watchdog.us;
@@ -38,12 +40,14 @@ void supervisor_watch(struct world *w, struct machine *m)
         m->release_at = INT64_MAX;
         if (!m->powered || !holds_any(w, m))
                 return;
-        /* it wakes half of the margin after the lease, and must be through before the margin is over */
+        /* The supervisor wakes half a margin after the lease ends, and must finish before the margin is
+         * over. */
         span after = span_us(cluster_timing(m->brain).margin.us / 2 + m->release_late.us);
         m->release_at = machine_truth(m, instant_add(m->ledger.lease_end, after));
 }
 
-/* Addresses that the core has begun to release. False: more than that is held. */
+/* Removes the addresses of the groups that the core has begun to release. Returns false, and does nothing, if
+ * the node holds any other group. */
 static bool remove_addresses(struct world *w, struct machine *m)
 {
         for (uint8_t g = 0; g < HELD_MAX; g++)
@@ -63,7 +67,7 @@ void supervisor_release(struct world *w, struct machine *m)
         for (uint8_t i = 0; i < m->ledger.tenure_count; i++) {
                 struct cluster_tenure *t = &m->ledger.tenure[i];
                 if (t->hold == HOLD_NONE || t->hold == HOLD_WARM || runs_everywhere(w, m, t->group))
-                        continue; /* nothing of it is held in the ledger; what was in the cgroup is gone */
+                        continue; /* not held in shared memory; its processes die with the cgroup */
                 t->hold = HOLD_STOPPING;
                 t->sealed = epoch_compare(t->epoch, t->sealed) > 0 ? t->epoch : t->sealed;
         }
@@ -72,7 +76,7 @@ void supervisor_release(struct world *w, struct machine *m)
                         machine_set_exclusive(w, m, g, false);
         guest_kill_agent(m);
         if (w->config.watchdog.us)
-                guest_stop(w, m); /* otherwise the hypervisor keeps it running */
+                guest_stop(w, m); /* without a reset, the hypervisor keeps the guest running */
         m->release_late =
                 world_random_span(w, SPAN_ZERO, span_us(cluster_timing(m->brain).margin.us * 4 / 10));
         if (m->core_up)

@@ -1,3 +1,5 @@
+/* Tracks which nodes really hold each group, checks the invariants of the cluster, and answers the queries of
+ * world.h. */
 #include "world_arbiter.h"
 #include "world_engine.h"
 #include "world_migration.h"
@@ -47,17 +49,18 @@ void world_found(struct world *w, enum violation v, const char *what)
                 fprintf(w->config.trace, "[%10.3f] VIOLATION %s\n", (double)w->now / 1000, what);
 }
 
-/* --- who holds what --- */
+/* --- Holders --- */
 
-/* With the supervisor standing still, or gone, what is exclusive in its address only ends at the kernel's
- * gate; what is exclusive in its data goes on. */
+/* Returns whether the machine really holds the group. If the supervisor is paused or gone, a group with only
+ * an address stays held until the eBPF lease filter blocks the address. A group with exclusive data stays
+ * held indefinitely. */
 static bool holds(const struct world *w, const struct machine *m, uint8_t g)
 {
         if (guest_is(w, g))
                 return m->guest.runs;
         if (!m->powered || !m->held[g].exclusive)
                 return false;
-        if (g == WORLD_LOCK) /* its program looks at the time */
+        if (g == WORLD_LOCK) /* the program checks the lease's end itself */
                 return instant_before(machine_clock(w, m), m->held[g].gate);
         return !(m->supervisor_paused || m->held[g].orphan) || m->held[g].everywhere || w->config.data ||
                instant_before(machine_clock(w, m), m->held[g].gate);
@@ -76,7 +79,8 @@ int world_holders(const struct world *w, uint8_t g, uint8_t *ret_first, uint8_t 
         return n;
 }
 
-/* More than one may run it only if each was started to run everywhere. */
+/* Returns whether every holder started the group as an `everywhere` group. Only then may there be several
+ * holders. */
 static bool all_everywhere(const struct world *w, uint8_t g)
 {
         for (uint8_t i = 0; i < w->config.nodes; i++)
@@ -85,7 +89,7 @@ static bool all_everywhere(const struct world *w, uint8_t g)
         return true;
 }
 
-/* How long, up to `until`, this node held the group with its gate closed. */
+/* Returns for how long the node held the group without a lease, between the last accounting and `until`. */
 static int64_t closed_since_accounted(const struct world *w, const struct machine *m, uint8_t g,
                                       int64_t until)
 {
@@ -117,7 +121,8 @@ void world_account(struct world *w, int64_t until)
         w->accounted = until;
 }
 
-/* Two who vote beside each other, and one's file no longer names the other: there is no link between them. */
+/* Returns whether two voters have no link, because the configuration of one of them no longer lists the
+ * other. */
 static bool parted_by_file(const struct world *w, uint8_t from, uint8_t to)
 {
         const struct machine *m = &w->machine[from];
@@ -126,7 +131,8 @@ static bool parted_by_file(const struct world *w, uint8_t from, uint8_t to)
         return !linked && m->core_up && cluster_votes(m->brain, from) && cluster_votes(m->brain, to);
 }
 
-/* The shortest heartbeat that nodes may come to: what is later than that is missed. */
+/* Returns the shortest heartbeat interval that the nodes may use. A longer delay counts as a missed
+ * heartbeat. */
 static int64_t heartbeat_least_us(const struct world *w)
 {
         return w->config.pace.us ? w->config.pace_least.us / 4 : w->config.heartbeat.us;
@@ -151,7 +157,7 @@ void world_note_apart(struct world *w)
                 w->apart = w->now;
 }
 
-/* Of an even number, so that the arbiter has a vote beside them. */
+/* Returns whether the current or the previous voter list has an even size, so that the arbiter has a vote. */
 static bool voters_even(const struct world *w, const struct document *d)
 {
         uint64_t voters = d->voters ? d->voters : world_founders(w);
@@ -170,7 +176,8 @@ static bool weak(const struct world *w)
         return false;
 }
 
-/* What a weak arbiter cannot know: whether who is silent is dead, cut off, or stands still. */
+/* Returns whether a second holder is excusable. A weak arbiter cannot tell whether a silent node has failed,
+ * is cut off or is paused. */
 static bool weak_admits(struct world *w, uint8_t g)
 {
         world_note_apart(w);
@@ -178,8 +185,9 @@ static bool weak_admits(struct world *w, uint8_t g)
                w->now - w->apart <= w->dead_most.us;
 }
 
-/* `takes`: a node has just taken it. Else two that were admitted when they took it may hold it on, while one
- * cannot stop it. */
+/* Checks I1 and counts moves. `takes` means that a node has just taken the group. Only then is a second
+ * holder reported, because two holders that were excused earlier may persist while one of them cannot stop
+ * the group. */
 static void check_holders(struct world *w, uint8_t g, bool takes)
 {
         uint8_t a = NODE_NONE, b = NODE_NONE;
@@ -200,14 +208,15 @@ static void check_holders(struct world *w, uint8_t g, bool takes)
         }
 }
 
-/* --- how groups stand to each other --- */
+/* --- Placement constraints --- */
 
 static bool holds_two(const struct machine *m, uint8_t a, uint8_t b)
 {
         return m->powered && m->held[a].exclusive && m->held[b].exclusive;
 }
 
-/* A weak arbiter's other side knows nothing of who is where. */
+/* Checks the `apart` constraint. A weak arbiter is exempt, because one side of a partition does not know what
+ * runs on the other. */
 static void check_apart(struct world *w, const struct machine *m)
 {
         if (w->config.words & WORDS_APART && !weak(w) && holds_two(m, 0, 2))
@@ -222,7 +231,8 @@ void world_check_order(struct world *w, const struct machine *m, uint8_t g)
         for (uint8_t i = 0; i < w->config.nodes; i++)
                 if (w->machine[i].held[0].exclusive && !w->machine[i].held[0].starting)
                         return;
-        if (w->now - w->gone[0] > w->dead_most.us * 11 / 10) /* else it was, as far as this node can know */
+        /* If group0 stopped within about one failure timeout, this node could not have known of the stop. */
+        if (w->now - w->gone[0] > w->dead_most.us * 11 / 10)
                 world_violate(w, VIOLATION_COMPANY, "group1 started before group0", machine_index(w, m),
                               NODE_NONE);
 }
@@ -261,9 +271,10 @@ void machine_set_exclusive(struct world *w, struct machine *m, uint8_t g, bool h
         supervisor_watch(w, m);
 }
 
-/* --- leaders and documents --- */
+/* --- Leaders and the replicated state --- */
 
-/* A weak arbiter may elect two after a split: that is what makes it weak. */
+/* Checks that the term has no other leader. This is not checked with a weak arbiter, which may elect two
+ * leaders in a partition. */
 static void check_leaders(struct world *w, const struct machine *m)
 {
         for (uint8_t i = 0; i < w->config.nodes; i++) {
@@ -323,7 +334,8 @@ static void check_commit(struct world *w, const struct machine *m)
                 w->committed = is.version;
 }
 
-/* Others may have started it already, or do so at the next word of ours. */
+/* Checks that the node runs no sealed epoch (rule 12). Another node may already have started the group, or
+ * may do so on this node's next message. */
 static void check_sealed(struct world *w, const struct machine *m)
 {
         for (uint8_t i = 0; i < m->ledger.tenure_count; i++) {
@@ -335,7 +347,7 @@ static void check_sealed(struct world *w, const struct machine *m)
         }
 }
 
-/* I1 and I3, after each step. */
+/* Checks I1 and I3. Called after each step. */
 void world_check_step(struct world *w, struct machine *m)
 {
         const struct document *d = cluster_document(m->brain);
@@ -346,8 +358,10 @@ void world_check_step(struct world *w, struct machine *m)
         if (!weak(w)) {
                 if (elected) {
                         check_leaders(w, m);
-                        /* a fence arbiter keeps no documents; one whose votes came late may be elected after
-                         * a higher term has committed: it is told by the first who hears it */
+                        /* A new leader must have the newest committed version, with two exceptions. A fence
+                         * arbiter does not store the replicated state. Also, a candidate whose votes were
+                         * delayed may be elected after a higher term has committed; the first node that hears
+                         * that candidate corrects it. */
                         if (version_compare(m->seen, w->committed) < 0 &&
                             w->committed.term <= m->ledger.term && w->config.arbiter != &arbiter_fence)
                                 world_violate(w, VIOLATION_FORK, "elected without what was committed",
@@ -364,7 +378,7 @@ void world_check_step(struct world *w, struct machine *m)
         m->seen = d->version;
 }
 
-/* --- questions --- */
+/* --- Queries --- */
 
 void world_explain(const struct world *w, FILE *out)
 {
@@ -430,7 +444,7 @@ uint8_t world_leader(const struct world *w)
         return NODE_NONE;
 }
 
-/* Whether as many of this group's copies count as can. */
+/* Returns whether the group's synchronous set is as large as it can be. */
 static bool is_level(const struct world *w, const struct machine *leader, uint8_t g)
 {
         int index = machine_group(w, leader, g);

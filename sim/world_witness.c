@@ -1,5 +1,5 @@
-/* The witness of src/cluster/witness.c on a machine of its own: a way there that loses and delays as any
- * other, a clock that drifts, a disk that takes its time. */
+/* The model of the witness arbiter. It runs src/cluster/witness.c on a separate simulated machine, which has
+ * a lossy network path, a drifting clock and a disk with write latency. */
 #include "world_witness.h"
 
 #include "world_arbiter.h"
@@ -18,22 +18,22 @@ struct third {
         struct witness witness;
         struct witness_kept disk, copy;
         struct arbiter_way way;
-        span slow;                        /* of its disk */
-        uint32_t seq[WORLD_NODES];        /* of each node's questions */
-        uint64_t known_life[WORLD_NODES]; /* of the witness, as each node last heard it */
+        span slow;                        /* additional delay of disk writes */
+        uint32_t seq[WORLD_NODES];        /* sequence number of each node's last request */
+        uint64_t known_life[WORLD_NODES]; /* the witness's `life` in its last reply to each node */
 };
 
 enum stage_of_inquiry { ON_THE_WAY, BEING_KEPT, ON_THE_WAY_BACK };
 
-/* A question on its way to the witness, and its answer on the way back. */
+/* A request to the witness, and later the reply to it. */
 struct inquiry {
         enum stage_of_inquiry stage;
         struct witness_question question;
         struct witness_answer answer;
-        instant asked;       /* by the asker's clock */
-        bool repeated;       /* once, for a new life of the witness */
-        uint64_t asker_life; /* of the core */
-        uint64_t life;       /* BEING_KEPT: of the witness */
+        instant asked;       /* on the requester's clock */
+        bool repeated;       /* already repeated once, because the witness's `life` had changed */
+        uint64_t asker_life; /* `life` of the requesting core */
+        uint64_t life;       /* BEING_KEPT: `life` of the witness that is saving */
         uint8_t bytes[DOCUMENT_BYTES_MAX];
 };
 
@@ -46,7 +46,7 @@ static void boot(struct world *w, struct third *t)
 {
         t->up = true;
         t->writes = false;
-        t->life += 2; /* the one between is of when it has waited without its state */
+        t->life += 2; /* the value in between is used when a witness without state ends its wait */
         witness_init(&t->witness, &t->disk, t->life, third_clock(w, t));
 }
 
@@ -68,7 +68,7 @@ static void end(struct world *w, void *self)
         free(self);
 }
 
-/* --- on the way --- */
+/* --- Sending a request --- */
 
 static void ask(struct world *w, struct third *t, uint8_t node, struct inquiry *i)
 {
@@ -93,11 +93,11 @@ static void asked(struct world *w, void *self, uint8_t node)
         ask(w, self, node, i);
 }
 
-/* --- there --- */
+/* --- At the witness --- */
 
 static void answer(struct world *w, struct third *t, uint8_t node, struct inquiry *i)
 {
-        if (i->answer.document) /* as a packet has it: what the witness keeps may change */
+        if (i->answer.document) /* copy it as a packet would, because the witness's state may change */
                 memcpy(i->bytes, i->answer.document, i->answer.document_size);
         i->stage = ON_THE_WAY_BACK;
         if (!arbiter_travel(w, &t->way, node, false, i))
@@ -110,7 +110,7 @@ static void arrives(struct world *w, struct third *t, uint8_t node, struct inqui
                 free(i);
                 return;
         }
-        if (t->writes) { /* one thing at a time */
+        if (t->writes) { /* the witness handles one request at a time */
                 arbiter_later(w, span_us(200), node, 0, i);
                 return;
         }
@@ -141,7 +141,7 @@ static void is_kept(struct world *w, struct third *t, uint8_t node, struct inqui
         answer(w, t, node, i);
 }
 
-/* --- back --- */
+/* --- Back at the node --- */
 
 static void comes_back(struct world *w, struct third *t, uint8_t node, struct inquiry *i)
 {
@@ -155,7 +155,7 @@ static void comes_back(struct world *w, struct third *t, uint8_t node, struct in
         t->known_life[node] = a->life;
         if (a->again && !i->repeated) {
                 i->repeated = true;
-                i->question.without = false; /* it was so when it was first asked */
+                i->question.without = false; /* this was true only at the time of the first request */
                 ask(w, t, node, i);
                 return;
         }
@@ -177,7 +177,7 @@ static void happens(struct world *w, void *self, struct happening *h)
         }
 }
 
-/* --- faults --- */
+/* --- Faults --- */
 
 static void fault(struct world *w, void *self)
 {
@@ -228,7 +228,8 @@ void witness_on(struct world *w)
                 boot(w, t);
 }
 
-/* Only what is on its disk while it does not run is what it finds. */
+/* Backs up, restores or deletes the witness's state on disk. The witness reads its disk only at startup, so
+ * it is restarted after a change. */
 static void memory(struct world *w, void *self, enum arbiter_fate fate)
 {
         struct third *t = self;
