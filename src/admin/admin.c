@@ -1,4 +1,5 @@
-/* JSON accessors, and access to the havend of this node. */
+/* Helpers for all parts of haven-admin: JSON accessors, requests to the local havend, and running other
+ * programs. */
 #include "admin/admin.h"
 
 #include "agent/run.h"
@@ -20,7 +21,7 @@
 
 bool admin_fail(char why[static WHY_SIZE], const char *format, ...)
 {
-        char text[WHY_SIZE]; /* an argument may be `why` itself */
+        char text[WHY_SIZE]; /* A temporary buffer, because an argument may be `why` itself. */
         va_list args;
 
         va_start(args, format);
@@ -92,7 +93,7 @@ void print_json(const json_t *result)
         putchar('\n');
 }
 
-/* Consumes the descriptor. */
+/* Sends one request line, and returns the parsed response or NULL. Closes `fd`. */
 static json_t *exchange(int fd, const json_t *request)
 {
         const struct timeval timeout = {.tv_sec = 120};

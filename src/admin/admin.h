@@ -1,12 +1,15 @@
-/* admin.h - what all parts of haven-admin share. haven-admin carries out the commands that involve files on all nodes:
- * `haven apply`, `haven rotate-key` and `haven report`. It has three modes:
+/* Declarations that all parts of haven-admin share. haven-admin runs the commands that involve files on all
+ * nodes: `haven apply`, `haven rotate-key` and `haven report`. The program has three modes:
  *
- *     command   started by haven(8); the coordinator, which opens a session with each online node, including its own
+ *     command   started by haven(8); the coordinator, which opens a session with each online node, including
+ *     its own
  *     serve     started by haven-core for each accepted connection; answers the requests of one session
- *     sync      started by haven-core; installs the newest configuration version, and passes it on to other nodes
+ *     sync      started by haven-core; installs the newest configuration version, and passes it on to other
+ *     nodes
  *
- * Every call may block. A function with a `why` parameter returns false or NULL on failure, and writes the reason there.
- * Functions that return JSON return a new reference unless they say otherwise. docs/apply.md describes the protocol. */
+ * Every call may block. A function with a `why` parameter returns false or NULL on failure, and writes the
+ * reason there. Functions that return JSON return a new reference unless they say otherwise. docs/apply.md
+ * describes the protocol. */
 #pragma once
 
 #include "config/config.h"
@@ -19,33 +22,38 @@
 /* Formats the reason for a failure, and returns false. */
 bool admin_fail(char why[static WHY_SIZE], const char *format, ...) __attribute__((format(printf, 2, 3)));
 
-/* A member of an object; "", 0 or false if it is missing or has another type. */
+/* Return a member of a JSON object, or "", 0 or false if the member is missing or has another type. */
 const char *member_text(const json_t *object, const char *name);
 json_int_t member_number(const json_t *object, const char *name);
 bool member_flag(const json_t *object, const char *name);
 
-/* Text in any encoding as a JSON string, and back. The caller frees the decoded text, which is "" if `value` is invalid. */
+/* Convert text in any encoding to a base64 JSON string, and back. The caller frees the decoded text, which is
+ * "" if `value` is invalid. */
 json_t *encoded_text(const char *text);
 char *decoded_text(const json_t *value);
-/* A JSON string for display, in which everything but line feeds is cleaned as by text_clean(). */
+/* Returns a JSON string for display. Each line is cleaned by text_clean(), and the line feeds between lines
+ * are kept. */
 json_t *display_text(const char *text);
 
-/* Sends a request to the local havend, and consumes it. Returns the response, unless it is a refusal. */
+/* Sends `request` to the local havend, and consumes the reference. Returns the response. Fails if havend
+ * refuses the request. */
 json_t *havend_ask(const char *run_dir, json_t *request, char why[static WHY_SIZE]);
-/* Sends the request "admin" with this operation. */
+/* Sends the request "admin" with the given operation to the local havend. */
 bool havend_admin(const char *run_dir, const char *operation, char why[static WHY_SIZE]);
-/* The configuration that is in effect on this node. */
+/* Loads the configuration that is in effect on this node. The caller frees the result with config_free(). */
 struct config *havend_config(const char *run_dir, char why[static WHY_SIZE]);
 
-/* Runs a program for at most a minute. Returns its output and errors, which the caller frees. */
+/* Runs a program for at most a minute. Returns its standard output and standard error in one string, which
+ * the caller frees. */
 char *program_output(char *const *argv, bool *ret_success);
-/* The same for haven(8), connected to the local havend. `words` is NULL-terminated. */
+/* Like program_output(), but runs haven(8), connected to the local havend. `words` is the NULL-terminated
+ * list of arguments. */
 char *haven_output(const char *run_dir, const char *const *words, bool *ret_success);
 
-/* The modes. Each returns the exit status. */
+/* Entry points of the modes "serve" and "sync". Each returns the exit status. */
 int serve_main(const struct options *o);
 int sync_main(const struct options *o);
-/* The commands. `a` has the arguments that cli/command_admin.c passes. */
+/* Entry points of the commands. `a` holds the arguments that cli/command_admin.c passes. */
 bool apply_main(const char *run_dir, const json_t *a, char why[static WHY_SIZE]);
 bool confirm_main(const char *run_dir, const json_t *a, char why[static WHY_SIZE]);
 bool history_main(const char *run_dir, const json_t *a, char why[static WHY_SIZE]);

@@ -1,8 +1,8 @@
-/* `haven apply` and `haven confirm`: the coordinator of a configuration change.
+/* `haven apply` and `haven confirm`: the coordinator of a configuration change, which runs in haven-admin.
  *
- * It locks all online nodes, has each of them check and stage the new version, and then has all of them commit. The change is
- * decided as soon as one node has committed, because that node passes it on (sync.c). If a node fails to reload, the coordinator
- * reverts the version. */
+ * The coordinator locks all online nodes, has each of them check and stage the new version, and then has all
+ * of them commit. The change is decided as soon as one node has committed, because that node passes the
+ * version on to the others (sync.c). If a node fails to reload, the coordinator reverts the version. */
 #include "admin/added.h"
 #include "admin/effects.h"
 #include "admin/snapshot.h"
@@ -20,10 +20,10 @@ struct change {
         const json_t *a;
         json_t *state[NODES_MAX]; /* the responses to "lock"; NULL for an offline node */
         json_t *current;          /* borrowed from `state`: the greatest version of any node, or NULL */
-        json_t *version;          /* the new one */
-        json_t *result;           /* for --json */
+        json_t *version;          /* the new version */
+        json_t *result;           /* the output for --json */
         size_t notes_shown;
-        bool quiet; /* --json */
+        bool quiet; /* --json is set, so no text is printed */
 };
 
 static bool begin(struct change *c, const char *run_dir, char why[static WHY_SIZE])
@@ -100,7 +100,8 @@ static json_t *read_input(struct change *c, char why[static WHY_SIZE])
         return json_incref(snapshot);
 }
 
-/* The configuration in effect, with its original text if any node still has that. */
+/* Returns a snapshot of the configuration in effect, with its original text if any node still has that
+ * text. */
 static json_t *find_previous(const struct change *c)
 {
         if (snapshot_matches(version_target(c->current), c->s->config))
@@ -123,7 +124,7 @@ static json_t *make_ancestors(const struct change *c)
         return ancestors;
 }
 
-/* Consumes `next`. */
+/* Builds the new version, whose content is the snapshot `next`. Consumes `next`. */
 static json_t *make_version(const struct change *c, json_t *next)
 {
         json_int_t term = member_number(c->s->status, "term"), number = 0;
@@ -132,7 +133,8 @@ static json_t *make_version(const struct change *c, json_t *next)
         uint8_t random[8];
         char id[2 * sizeof(random) + 1];
 
-        /* Terms begin again if all nodes lose their cluster state. */
+        /* Election terms start again from the beginning if all nodes lose their cluster state, but the order
+         * of versions must not go backwards. */
         if (term < member_number(c->current, "term"))
                 term = member_number(c->current, "term");
         for (int i = 0; i < c->s->count; i++)
@@ -149,7 +151,8 @@ static json_t *make_version(const struct change *c, json_t *next)
         return version;
 }
 
-/* An offline node can only receive what a version records. */
+/* Returns true if `next` needs no new version. An offline node can only receive a configuration that a
+ * version records, so in that case the current version must also match `next`. */
 static bool is_in_effect(const struct change *c, const json_t *next)
 {
         for (int i = 0; i < c->s->count; i++)
@@ -186,7 +189,8 @@ static void show_notes(struct change *c)
                 puts(json_string_value(json_array_get(all, c->notes_shown)));
 }
 
-/* Nodes can differ if one of them was reloaded by hand or has missed a change. */
+/* Prints the changed settings. They can differ between nodes if a node was reloaded by hand or has missed a
+ * change. */
 static void show_differences(struct change *c)
 {
         const char *own =
@@ -232,7 +236,8 @@ static void show_effects(struct change *c)
         config_free(fresh);
 }
 
-/* The nodes that receive the version later: those that are offline and stay in the cluster, and those whose connection broke. */
+/* Lists the nodes that will receive the version later: offline nodes that stay in the cluster, and nodes
+ * whose connection broke. */
 static void show_waiting(struct change *c)
 {
         struct config *fresh = snapshot_config(version_target(c->version));
@@ -250,7 +255,8 @@ static void show_waiting(struct change *c)
 
 /* --- the two phases --- */
 
-/* Announces a new state of a version. Fails unless some node has recorded it; `why` also names nodes that could not install it. */
+/* Sends a new state of a version to all nodes. Fails unless at least one node has recorded the state. Even on
+ * success, `why` names any nodes that could not install the version. */
 static bool offer(struct change *c, json_t *version, enum version_state state, char why[static WHY_SIZE])
 {
         bool recorded = false;

@@ -1,3 +1,5 @@
+/* Connection setup and message framing for haven-admin. A JSON message is split into parts that fit the
+ * encrypted stream. */
 #include "admin/channel.h"
 
 #include "config/tree.h"
@@ -14,7 +16,8 @@
 
 enum { TAG_PART = 1, TAG_LAST };
 
-/* Returns the number of secrets; the first is for connecting. */
+/* Derives one stream secret from each cluster key. Returns the number of secrets, or 0 on failure. Outgoing
+ * connections use the first secret. */
 static size_t load_secrets(const struct config *c, struct wire_secret ret_secrets[static KEYS_MAX],
                            char why[static WHY_SIZE])
 {

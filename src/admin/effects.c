@@ -1,3 +1,5 @@
+/* Predicts the effects of `haven apply` on the groups by simulating their placement under the old and the new
+ * configuration. */
 #include "admin/effects.h"
 
 #include "base/text.h"
@@ -13,7 +15,7 @@ static void keep_healthy_case(void *user, const struct prove_case *c)
                 *(struct prove_case *)user = *c;
 }
 
-/* Where the groups run when all nodes are online. */
+/* Computes where the groups run when all nodes are online. */
 static void place(const struct config *c, struct prove_case *ret_case)
 {
         struct cluster_settings *settings = memory_new(1, sizeof(*settings));

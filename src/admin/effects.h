@@ -1,4 +1,4 @@
-/* effects.h - predicts what a new configuration does to each group, for `haven apply`. */
+/* Predicts how a new configuration affects each group, for the output of `haven apply`. */
 #pragma once
 
 #include "admin/session.h"

@@ -1,3 +1,5 @@
+/* Crash-safe replacement of the configuration files, called by install.c. The "flat" form of a configuration
+ * is an equivalent single file without includes. */
 #include "admin/files.h"
 
 #include "base/directory.h"
@@ -14,8 +16,9 @@
 #define FLAT "haven-flat"
 
 struct place {
-        char path[PATH_MAX]; /* symbolic links are resolved, so that they remain links */
-        char copy[PATH_MAX]; /* begins with a dot, so that include("*") does not match it */
+        char path[PATH_MAX]; /* the destination, with symbolic links resolved so that they are not replaced */
+        /* The staged copy. Its name begins with a dot, so that include("*") does not match it. */
+        char copy[PATH_MAX];
 };
 
 static void locate(const char *main, const json_t *file, const char *suffix, struct place *p)
@@ -28,7 +31,8 @@ static void locate(const char *main, const json_t *file, const char *suffix, str
         text_format(p->copy, PATH_MAX, "%.*s.%s.%s", (int)(name - p->path), p->path, name, suffix);
 }
 
-/* Whether the main file might include others, which cannot all be replaced in one step. */
+/* Returns true if the main file might include other files. Several files cannot be replaced in one atomic
+ * step. */
 static bool may_include(const json_t *snapshot)
 {
         char *text = decoded_text(json_object_get(snapshot_file(snapshot, ""), "text"));
@@ -59,7 +63,8 @@ static void make_parents(char *path)
         }
 }
 
-/* An existing file keeps its owner. Its permissions can only become narrower, because the new text might contain a password. */
+/* Writes the staged copy of one file. An existing file keeps its owner, and its permissions can only become
+ * narrower, because the new text might contain a password. */
 static bool stage(struct place *p, const json_t *text, mode_t mode, char why[static WHY_SIZE])
 {
         char *bytes = decoded_text(text);
@@ -135,7 +140,8 @@ static void ignore_error(void *user, const char *file, int line, const char *tex
 {
 }
 
-/* An include pattern can match files that exist only on this node. */
+/* Returns true if the main file yields the snapshot's configuration on this node. The result can differ
+ * because an include pattern can match files that exist only on this node. */
 static bool means_the_same_here(const char *main, const json_t *snapshot)
 {
         char *text = decoded_text(json_object_get(snapshot_file(snapshot, ""), "text"));
@@ -153,7 +159,8 @@ bool files_publish(const char *main, const json_t *snapshot, const json_t *old, 
         const json_t *files = json_object_get(snapshot, "files"), *first = json_array_get(files, 0);
         bool includes = may_include(snapshot);
 
-        /* The switch to the new configuration. While the flat form is in place, no other file matters. */
+        /* This rename switches to the new configuration. While the flat form is in place, no other file is
+         * read. */
         bool good = publish(main, first, includes ? FLAT : NEW, why);
         for (size_t i = 1; i < json_array_size(files) && good; i++)
                 good = publish(main, json_array_get(files, i), NEW, why);

@@ -1,17 +1,20 @@
-/* files.h - replaces the configuration files of this node with those of a snapshot. The caller holds store_lock().
+/* Replaces the configuration files of this node with those of a snapshot. The caller must hold
+ * store_lock().
  *
- * `main` is the path of the main file. After a power failure at any point, the files on disk form either the old or the new
- * configuration. */
+ * `main` is the path of the main file. After a power failure at any point, the files on disk form either the
+ * old or the new configuration. */
 #pragma once
 
 #include "admin/snapshot.h"
 
-/* Whether the file at `path` exists and has other text than `file`. */
+/* Returns true if a file exists at `path` and its text differs from that of the snapshot entry `file`. */
 bool files_conflict(const char *path, const json_t *file);
-/* Writes hidden copies beside the files, so that files_publish() needs no disk space. */
+/* Writes the new files as hidden copies next to their destinations, so that files_publish() needs no disk
+ * space. */
 bool files_stage(const char *main, const json_t *snapshot, char why[static WHY_SIZE]);
-/* Removes those copies. */
+/* Removes the copies that files_stage() wrote. */
 void files_discard(const char *main, const json_t *snapshot);
-/* Puts the copies in place, and removes each file of the array `old` that the snapshot lacks. Appends warnings to `notes`. */
+/* Renames the staged copies into place, and removes each file of the array `old` that the snapshot lacks.
+ * Appends warnings to `notes`. */
 bool files_publish(const char *main, const json_t *snapshot, const json_t *old, json_t *notes,
                    char why[static WHY_SIZE]);

@@ -1,10 +1,12 @@
-/* `haven apply --list`: the versions that can be restored, and the version that each node has. */
+/* `haven apply --list`: lists the versions that can be restored, and the version that each node has. Runs in
+ * haven-admin. */
 #include "admin/session.h"
 #include "admin/version.h"
 
 #include <time.h>
 
-/* Inserts the summary in order. Of two entries for one version, that with the later state remains. */
+/* Inserts a version summary into the sorted array `all`. Of two entries for the same version, the one with
+ * the later state is kept. */
 static void merge(json_t *all, json_t *summary)
 {
         size_t at = 0;

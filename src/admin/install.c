@@ -1,3 +1,5 @@
+/* Installation of a configuration version on one node by haven-admin, including the detection and backup of
+ * local edits. */
 #include "admin/install.h"
 
 #include "admin/files.h"
@@ -10,19 +12,20 @@
 
 #define INSTALLED "installed.json" /* {"id": ID, "reverted": BOOL, "snapshot": SNAPSHOT} */
 
+/* Where the configuration files on this node's disk came from. */
 enum origin {
-        ORIGIN_KNOWN,   /* the text is that of a version */
+        ORIGIN_KNOWN,   /* the text matches a known version */
         ORIGIN_FLAT,    /* an installation was interrupted, or had to keep the flat form */
         ORIGIN_EARLIER, /* an earlier configuration of the cluster, but with its own comments or layout */
         ORIGIN_EDITED,
 };
 
-/* The files of this node. */
+/* The configuration files that are currently on this node. */
 struct present {
         json_t *disk;
-        json_t *installed; /* the snapshot that was installed last; NULL: none */
+        json_t *installed; /* the snapshot that was installed last, or NULL */
         enum origin origin;
-        char edited[PATH_MAX]; /* with ORIGIN_EDITED: a file that is affected */
+        char edited[PATH_MAX]; /* for ORIGIN_EDITED: an affected file, for messages */
 };
 
 static bool is_ancestor(const json_t *version, const json_t *snapshot)
@@ -52,13 +55,14 @@ static enum origin origin_of(const json_t *disk, const json_t *installed, const 
                 return ORIGIN_EDITED;
         if (is_flat(disk))
                 return ORIGIN_FLAT;
-        /* If only comments differ from what was installed here, they are a local edit too. */
+        /* If the files differ only in comments from the last installed snapshot, this also counts as a local
+         * edit. */
         return json_equal(json_object_get(disk, "digest"), json_object_get(installed, "digest"))
                        ? ORIGIN_EDITED
                        : ORIGIN_EARLIER;
 }
 
-/* A file that the version would overwrite although the present configuration does not include it. */
+/* Returns true if the version would overwrite a file that the present configuration does not include. */
 static bool is_foreign(const struct options *o, const struct present *p, const json_t *file,
                        char path[static PATH_MAX])
 {
@@ -109,7 +113,8 @@ static void add_warnings(char *output, const char *path, json_t *notes)
         }
 }
 
-/* havend decides whether a reload would succeed, and `haven check` looks at what the configuration needs from this machine. */
+/* Validates the candidate configuration at `path`. havend decides whether a reload would succeed, and `haven
+ * check` verifies that this machine provides what the configuration needs. */
 static json_t *check_candidate(const struct options *o, const char *path, bool confirm, json_t *notes,
                                char why[static WHY_SIZE])
 {
@@ -166,7 +171,8 @@ json_t *install_check(const struct options *o, const json_t *version, bool force
 
 /* --- staging --- */
 
-/* A hard link keeps the file exactly as it is, even if it cannot be parsed. The name is hidden from include patterns. */
+/* Backs up a file as a hard link, which preserves the file exactly, even if it cannot be parsed. The name of
+ * the backup begins with a dot, so that include patterns do not match it. */
 static bool save(const char *path, const json_t *version, json_t *notes, char why[static WHY_SIZE])
 {
         char real[PATH_MAX], copy[PATH_MAX];
@@ -225,7 +231,7 @@ static bool replace_files(const struct options *o, const json_t *version, json_t
 
         inspect(o, version, &p);
         json_array_extend(old, json_object_get(p.disk, "files"));
-        if (p.origin == ORIGIN_FLAT) { /* the flat form does not name the files that were included */
+        if (p.origin == ORIGIN_FLAT) { /* The flat form does not name the files that were included. */
                 json_array_extend(old, json_object_get(p.installed, "files"));
                 json_array_extend(old, json_object_get(json_object_get(version, "previous"), "files"));
         }
@@ -253,7 +259,7 @@ bool install_publish(const struct options *o, const json_t *version, json_t *not
         json_t *marker =
                 json_pack("{s:s, s:b, s:O}", "id", member_text(version, "id"), "reverted",
                           version_state(version) == VERSION_REVERTED, "snapshot", version_target(version));
-        /* Without the marker, the installation is repeated, and finds nothing to do. */
+        /* A failure is harmless: without the marker, the installation is repeated and finds nothing to do. */
         (void)store_write(o, INSTALLED, marker, ignored);
         json_decref(marker);
         return true;
@@ -271,7 +277,8 @@ bool install_is_done(const struct options *o, const json_t *version)
 
 /* --- catching up --- */
 
-/* A reload does not remove a running group. A rollback must, if the reverted version added the group. */
+/* Stops the groups that a reverted version had added. A rollback must remove these groups, but a reload does
+ * not remove a running group. */
 static void stop_added_groups(const struct options *o, const json_t *version)
 {
         struct config *added = snapshot_config(json_object_get(version, "next")),

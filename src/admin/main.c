@@ -1,4 +1,4 @@
-/* The entry point of haven-admin (admin.h):
+/* The entry point of haven-admin, which selects one of the modes that admin.h describes:
  *
  *     haven-admin serve|sync OPTIONS-OF-HAVEND
  *     haven-admin COMMAND RUN-DIR ARGUMENTS-AS-JSON */

@@ -1,3 +1,5 @@
+/* Masks secrets for `haven report`. A word is secret if it occurs more often in the full configuration than
+ * in the public form. */
 #include "admin/mask.h"
 
 #include "config/secret.h"
@@ -6,10 +8,12 @@
 #include <ctype.h>
 #include <stdlib.h>
 
-/* Shorter words occur everywhere, and would make the text unreadable. */
+/* Minimum length of a masked word. Shorter words occur everywhere, and masking them would make the text
+ * unreadable. */
 #define WORD_MIN 4
 
-/* Quoting and escaping change only punctuation, so a word is found in whatever form its secret was written. */
+/* Returns the length of the word at the start of `text`. Words contain no punctuation, because quoting and
+ * escaping change only punctuation. A word is therefore found regardless of how its secret was quoted. */
 static size_t word_length(const char *text)
 {
         size_t n = 0;
@@ -68,7 +72,7 @@ char *mask_text(const json_t *words, const char *text)
                 if (json_object_get(words, to))
                         to = stpcpy(to, SECRET_SIGN);
                 else if (to > masked && to[-1] == '\\' &&
-                         json_object_get(words, to + 1)) /* after \n in JSON */
+                         json_object_get(words, to + 1)) /* a word that follows a JSON escape such as \n */
                         to = stpcpy(to + 1, SECRET_SIGN);
                 else
                         to += n;

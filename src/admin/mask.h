@@ -1,11 +1,14 @@
-/* mask.h - removes the secrets of a configuration from text that might quote them, such as the output of agents in a log.
+/* Removes the secrets of a configuration from text that might quote them, such as the output of agents in a
+ * log. Used by `haven report`.
  *
- * What counts as a secret is decided in config/secret.h alone: it is whatever config_print_for_all() leaves out. */
+ * Only config/secret.h decides what counts as a secret: a secret is anything that config_print_for_all()
+ * leaves out. */
 #pragma once
 
 #include "admin/admin.h"
 
-/* The words that the secrets consist of, as the keys of an object. */
+/* Returns a JSON object whose keys are the words that occur in the secrets. */
 json_t *mask_words(const struct config *c);
-/* `text` with *** in place of each of those words. The caller frees it. */
+/* Returns a copy of `text` in which each word from mask_words() is replaced by ***. The caller frees the
+ * copy. */
 char *mask_text(const json_t *words, const char *text);

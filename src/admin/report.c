@@ -16,7 +16,7 @@
 
 static const struct source {
         const char *file;
-        bool haven; /* the words are arguments of haven(8); otherwise they are a command line */
+        bool haven; /* true: `words` are arguments of haven(8); false: they are a whole command line */
         const char *words[10];
 } sources[] = {
         {"version.txt", true, {"version"}},
@@ -60,7 +60,7 @@ json_t *report_collect(const char *run_dir, char why[static WHY_SIZE])
         add_masked(files, "haven.conf", words, text);
         free(text);
         for (const struct source *s = sources; s < sources + COUNT(sources); s++) {
-                bool success; /* the output of a failed command says why it failed */
+                bool success; /* Ignored, because the output of a failed command says why it failed. */
                 text = s->haven ? haven_output(run_dir, s->words, &success)
                                 : program_output((char *const *)s->words, &success);
                 add_masked(files, s->file, words, text);

@@ -1,4 +1,4 @@
-/* report.h - the part of `haven report` that runs on each node. */
+/* The part of `haven report` that haven-admin runs on each node. */
 #pragma once
 
 #include "admin/admin.h"

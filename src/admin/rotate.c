@@ -69,7 +69,8 @@ bool rotate_install(const char *run_dir, const json_t *keys, char why[static WHY
         return good;
 }
 
-/* The reloads must change nothing but the keys. */
+/* Checks that every node is online and has no pending change in its configuration files, because the reloads
+ * must change nothing but the keys. */
 static bool all_are_ready(const struct session *s, char why[static WHY_SIZE])
 {
         for (int i = 0; i < s->count; i++) {
@@ -97,7 +98,8 @@ static bool distribute(struct session *s, const struct keyring *keys, char why[s
                        why);
 }
 
-/* A witness is not a node, and its key file must be copied by hand between the steps. */
+/* Performs the remaining steps of the rotation. With a witness, stops after one step: a witness is not a
+ * node, so the operator must copy the key file to it between the steps. */
 static bool take_steps(struct session *s, struct keyring *keys, bool quiet, char why[static WHY_SIZE])
 {
         bool witness = s->config->arbiter.kind == ARBITER_WITNESS;
@@ -106,7 +108,8 @@ static bool take_steps(struct session *s, struct keyring *keys, bool quiet, char
                 return false;
         do {
                 const char *step = key_rotate(keys);
-                /* Each node must have rewritten its record on the disk before the old key is removed. */
+                /* Each node must have rewritten its record on the shared disk before the old key is
+                 * removed. */
                 if (keys->count == 1 &&
                     (s->config->arbiter.kind == ARBITER_DISK || config_pill_device(s->config)))
                         sleep(2);

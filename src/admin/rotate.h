@@ -1,4 +1,4 @@
-/* rotate.h - the part of `haven rotate-key` that runs on each node. */
+/* The part of `haven rotate-key` that haven-admin runs on each node. */
 #pragma once
 
 #include "admin/admin.h"

@@ -1,4 +1,5 @@
-/* The mode `serve`: answers the requests of one session, whose connection is on standard input. */
+/* The mode `serve` of haven-admin: answers the requests of one session. haven-core passes the accepted
+ * connection as standard input. */
 #include "admin/channel.h"
 #include "admin/files.h"
 #include "admin/install.h"
@@ -13,7 +14,9 @@
 
 struct server {
         const struct options *o;
-        int lock;         /* -1 until a request needs it; then it is held until the session ends */
+        /* The descriptor from store_lock(), or -1 until a request needs the lock. The lock is held until the
+         * session ends. */
+        int lock;
         json_t *prepared; /* the version that is staged, or NULL */
 };
 
@@ -111,7 +114,8 @@ static json_t *op_prepare(struct server *s, const json_t *request, char why[stat
         return response;
 }
 
-/* havend learns of the version first, so that it finishes the work if this process dies afterwards. */
+/* Makes the staged version the current one. havend is notified first, so that it finishes the installation if
+ * this process dies afterwards. */
 static bool record(struct server *s, const json_t *version, const json_t *request, char why[static WHY_SIZE])
 {
         return havend_admin(s->o->run_dir, "sync", why) &&
@@ -131,7 +135,8 @@ static json_t *op_commit(struct server *s, const json_t *request, char why[stati
         return response;
 }
 
-/* Records a version that is already decided, if it is greater than ours. A failure to install it is not an error of the request. */
+/* Records and installs a version that is already decided, if it is greater than this node's version. A
+ * failure to install the version is reported in the response, but does not fail the request. */
 static json_t *op_offer(struct server *s, const json_t *request, char why[static WHY_SIZE])
 {
         json_t *version = version_of(request, why), *current = store_current(s->o);

@@ -1,3 +1,5 @@
+/* The client side of haven-admin's protocol: connects to the other nodes and sends them requests, which
+ * serve.c answers. */
 #include "admin/session.h"
 
 #include "base/text.h"
@@ -60,7 +62,8 @@ static void add_failure(const struct session_node *n, char why[static WHY_SIZE])
         admin_fail(why, "%s%snode %s: %s", why, why[0] ? "\n" : "", n->name, n->why);
 }
 
-/* One attempt for each node that is still missing. Returns whether none is. */
+/* Makes one connection attempt for each online node that is not connected yet. Returns true if all of them
+ * are connected. */
 static bool connect_missing(struct session *s, bool to_self, char why[static WHY_SIZE])
 {
         why[0] = '\0';
@@ -77,7 +80,8 @@ static bool connect_missing(struct session *s, bool to_self, char why[static WHY
 
 bool session_connect(struct session *s, bool to_self, char why[static WHY_SIZE])
 {
-        /* The request to open the port travels with heartbeats, where it takes turns with other messages. */
+        /* The request to open the port is piggybacked on heartbeats, and may have to wait behind other
+         * piggybacked messages. */
         instant until = instant_add(instant_now(), span_max(span_s(5), span_times(s->config->heartbeat, 8)));
 
         if (to_self && s->config->apply == APPLY_NO)
@@ -142,7 +146,7 @@ bool session_ask_all(struct session *s, json_t *request, char why[static WHY_SIZ
 
 bool session_lock(struct session *s, char why[static WHY_SIZE])
 {
-        /* All sessions lock in the same order, so that they cannot wait for each other. */
+        /* All sessions lock the nodes in the same order, so that they cannot deadlock. */
         for (int i = 0; i < s->count; i++)
                 if (s->node[i].wire && !session_ask(s, i, json_pack("{s:s}", "op", "lock"), why))
                         return false;

@@ -1,3 +1,4 @@
+/* Creates and compares snapshots of the configuration files for haven-admin. */
 #include "admin/snapshot.h"
 
 #include "admin/remove_node.h"
@@ -9,7 +10,7 @@
 #include <stdlib.h>
 #include <sys/stat.h>
 
-#define TOTAL_MAX (16 << 20) /* bytes in all files */
+#define TOTAL_MAX (16 << 20) /* maximum total size of all files, in bytes */
 
 static void print_error(void *user, const char *file, int line, const char *text)
 {
@@ -27,7 +28,8 @@ static int directory_length(const char *path)
         return slash ? (int)(slash + 1 - path) : 0;
 }
 
-/* The files that can be read. Returns their total size, or -1 if one is left out. */
+/* Appends the main file and its included files to the array `files`. Returns their total size, or -1 if a
+ * file had to be left out. */
 static ssize_t read_files(const char *path, json_t *files)
 {
         size_t prefix = (size_t)directory_length(path), total = 0;
@@ -57,7 +59,7 @@ json_t *snapshot_digest(const struct config *c)
         return json_sprintf("%016" PRIx64, c->digest);
 }
 
-/* Consumes `files`. */
+/* Builds a snapshot, and consumes `files`. `c` is NULL if the files have errors. */
 static json_t *make(const struct config *c, json_t *files)
 {
         if (!c)

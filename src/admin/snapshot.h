@@ -1,9 +1,11 @@
-/* snapshot.h - a configuration file and the files that it includes, as a JSON value:
+/* A snapshot is a configuration file and the files that it includes, as a JSON value that haven-admin stores
+ * and sends to other nodes:
  *
  *     {"digest": HEX, "flat": TEXT, "files": [{"name": NAME, "mode": MODE, "text": TEXT}, ...]}
  *
- * "flat" is an equivalent configuration in a single file. It and the digest are "" if the files have errors. The first file is
- * the main one, and has the name "". Other names are relative to its directory, or absolute. TEXT is encoded_text(). */
+ * "flat" is an equivalent configuration in a single file. Both "flat" and "digest" are "" if the files have
+ * errors. The first file is the main file, and has the name "". Other names are absolute, or relative to the
+ * main file's directory. TEXT is the result of encoded_text(). */
 #pragma once
 
 #include "admin/admin.h"
@@ -18,20 +20,21 @@ json_t *snapshot_of_input(const char *path, json_t *notes, char why[static WHY_S
 /* The files of `disk`, whose main file is `path`, with the node deleted from the main file. Errors are printed on stderr. */
 json_t *snapshot_without_node(const json_t *disk, const char *path, const char *node,
                               char why[static WHY_SIZE]);
-/* The files of a node as they are, even if they have errors or are missing. */
+/* Takes a snapshot of a node's files as they are, even if they have errors or are missing. */
 json_t *snapshot_of_disk(const char *path);
-/* A configuration whose files no longer exist. */
+/* Builds a single-file snapshot from a loaded configuration whose original files no longer exist. */
 json_t *snapshot_of_config(const struct config *c);
 
-/* Whether both have the same files with the same text. False if one is NULL. */
+/* Returns true if both snapshots have the same files with the same text. Returns false if either is NULL. */
 bool snapshot_same(const json_t *a, const json_t *b);
-/* Whether the snapshot is of this configuration, apart from comments and layout. */
+/* Returns true if the snapshot describes the configuration `c`, ignoring comments and layout. */
 bool snapshot_matches(const json_t *snapshot, const struct config *c);
-/* The borrowed file of that name, or NULL. */
+/* Returns a borrowed reference to the snapshot's file with the given name, or NULL. */
 const json_t *snapshot_file(const json_t *snapshot, const char *name);
-/* The path of a file on a node whose main file is `main`. */
+/* Writes to `path` the location of `file` on a node whose main file is `main`. Returns `path`. */
 const char *snapshot_path(const char *main, const json_t *file, char path[static PATH_MAX]);
-/* NULL if the snapshot has errors. */
+/* Parses the snapshot. Returns a configuration that the caller frees with config_free(), or NULL if the
+ * snapshot has errors. */
 struct config *snapshot_config(const json_t *snapshot);
-/* The digest in the form that snapshots have. */
+/* Returns the digest of `c` in the form that snapshots use. */
 json_t *snapshot_digest(const struct config *c);

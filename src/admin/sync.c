@@ -1,5 +1,6 @@
-/* The mode `sync`: finishes what a coordinator could not. It reverts an unconfirmed version when its time is up, installs the
- * current version on this node, and offers it to the nodes that lack it. Exit status 0 means that all nodes have the version;
+/* The mode `sync` of haven-admin, which finishes the work that a coordinator (apply.c) could not. This mode
+ * reverts an unconfirmed version when its deadline passes, installs the current version on this node, and
+ * offers the version to the nodes that lack it. Exit status 0 means that all nodes have the version;
  * otherwise haven-core runs this mode again later. */
 #include "admin/install.h"
 #include "admin/session.h"
@@ -21,7 +22,8 @@ static bool revert(const struct options *o, json_t *version, char why[static WHY
         return true;
 }
 
-/* Sets *ret_version to the current version, or to NULL if there is none. Returns whether that is installed. */
+/* Reverts the current version if it has expired, and installs it. Sets *ret_version to the current version,
+ * or to NULL if there is none. Returns true if nothing remains to be installed. */
 static bool update_self(const struct options *o, json_t **ret_version)
 {
         char why[WHY_SIZE];
@@ -42,7 +44,7 @@ static bool update_node(const struct options *o, struct session *s, int node, js
         char why[WHY_SIZE];
         const json_t *status = session_ask(s, node, json_pack("{s:s}", "op", "status"), why);
 
-        /* A node with a greater version offers that one to this node. */
+        /* A node that has a greater version will itself offer that version to this node. */
         if (status && version_order(json_object_get(status, "version"), version) >= 0)
                 return true;
         return status &&
@@ -57,7 +59,8 @@ static bool update_others(const struct options *o, json_t *version)
         char why[WHY_SIZE];
         struct session *s = session_new(o->run_dir, why);
         bool done = s != NULL;
-        /* After a reload by hand, the cluster might have left the version behind. */
+        /* If an operator has since reloaded this node with another configuration, the version may be obsolete
+         * and is not offered. */
         bool wanted =
                 s && (snapshot_matches(version_target(version), s->config) || !install_is_done(o, version));
 
@@ -65,7 +68,8 @@ static bool update_others(const struct options *o, json_t *version)
                 (void)session_connect(s, false, why);
         for (int i = 0; wanted && i < s->count; i++)
                 done &= i == s->self || update_node(o, s, i, version);
-        /* After the change to 'apply = no', only a node that was offline can still be reached. */
+        /* After a change to 'apply = no', only a node that was offline during the change still accepts
+         * connections, so do not retry. */
         if (wanted && s->config->apply == APPLY_NO)
                 done = true;
         session_free(s);
@@ -82,7 +86,8 @@ int sync_main(const struct options *o)
 
                 done &= !version || update_others(o, version);
                 bool unconfirmed = version_state(version) == VERSION_UNCONFIRMED;
-                /* A confirmation removes the deadline. While a node lacks the version, another round follows every two seconds. */
+                /* Wait for the deadline, which a confirmation removes. While a node lacks the version, start
+                 * another round every two seconds. */
                 for (int i = 0; unconfirmed && (done || i < 20) && getppid() == core &&
                                 store_remaining(o, version).us > 0;
                      i++)

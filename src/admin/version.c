@@ -1,3 +1,4 @@
+/* Ordering of configuration versions, and their storage and history on one node. Used by haven-admin. */
 #include "admin/version.h"
 
 #include "base/directory.h"
@@ -130,14 +131,15 @@ bool store_write(const struct options *o, const char *name, const json_t *value,
 
 /* --- history --- */
 
-/* The names sort as the versions do. */
+/* Lists the history files, whose names sort in version order. The caller frees the result with globfree(). */
 static glob_t find_history(const struct options *o)
 {
         int here = open(".", O_PATH | O_CLOEXEC);
         char path[2 * PATH_SIZE];
         glob_t found = {0};
 
-        /* The state directory's name must not be taken for a pattern. */
+        /* Change into the directory, so that glob() cannot interpret the name of the state directory as a
+         * pattern. */
         if (chdir(store_path(o, "", path)) == 0)
                 (void)glob("version-*.json", 0, NULL, &found);
         if (here != -1 && fchdir(here) == -1)
@@ -147,7 +149,8 @@ static glob_t find_history(const struct options *o)
         return found;
 }
 
-/* A failure, as on a full disk, costs only the entry. */
+/* Links the current version into the history, and removes the oldest entries. A failure, for example on a
+ * full disk, only loses this history entry. */
 static void add_to_history(const struct options *o, const json_t *version)
 {
         char name[96], current[2 * PATH_SIZE], path[2 * PATH_SIZE];
@@ -221,7 +224,8 @@ void store_discard(const struct options *o)
         unlink(store_path(o, "staged.json", path));
 }
 
-/* The deadline is in the run directory, so that it ends with the clock that it refers to. */
+/* Returns the path of the deadline file. The file is in the run directory, so that it does not outlive the
+ * clock that the deadline refers to. */
 static const char *deadline_path(const struct options *o, char path[static 2 * PATH_SIZE])
 {
         text_format(path, 2 * PATH_SIZE, "%s/%s", o->run_dir, PATH_APPLY_DEADLINE);
