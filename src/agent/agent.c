@@ -1,3 +1,5 @@
+/* Builds the path and the environment for a call of an OCF agent, and interprets the agent's exit status and
+ * output. */
 #include "agent/agent.h"
 
 #include "base/redact.h"
@@ -15,8 +17,8 @@
 #define NOTES    "/run/resource-agents"
 #define PROGRAMS "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 #define REASON   "ocf-exit-reason:"
-#define FEATURES "3.16.2" /* what a manager can do, by Pacemaker's count: some agents ask for that */
-#define OWN_MAX  32       /* variables beside the agent's parameters */
+#define FEATURES "3.16.2" /* The Pacemaker feature set that haven claims; some agents check it. */
+#define OWN_MAX  32       /* The maximum number of variables that add_own() adds. */
 
 const char *agent_root(void)
 {
@@ -39,10 +41,10 @@ const char *agent_path(const char *agent, char path[static AGENT_PATH])
 void agent_make_notes(void)
 {
         if (mkdir(NOTES, 0755) == 0)
-                (void)chmod(NOTES, 01755); /* as the agents' own package makes it */
+                (void)chmod(NOTES, 01755); /* Use the same mode as the resource-agents package. */
 }
 
-/* --- the environment --- */
+/* --- Environment --- */
 
 struct list {
         char **text;
@@ -82,7 +84,8 @@ static void add_own(struct list *l, const struct agent_call *call)
         add(l, "OCF_EXIT_REASON_PREFIX=" REASON);
         add(l, "OCF_OUTPUT_FORMAT=text");
         add(l, "HA_RSCTMP=" NOTES);
-        /* what they log is said on standard error, where it explains a failure; many give no other reason */
+        /* Without a syslog facility, agents log to standard error, where haven can use the messages to
+         * explain a failure. Many agents give no other reason. */
         add(l, "HA_LOGFACILITY=none");
         add(l, "HA_logfacility=none");
         add(l, "HA_debug=0");
@@ -122,7 +125,7 @@ char **agent_environment(const struct agent_call *call)
         return NULL;
 }
 
-/* --- what it answers --- */
+/* --- Exit status and output --- */
 
 bool agent_exit_is_hopeless(int status)
 {
@@ -149,7 +152,8 @@ static const char *meaning(int code)
         }
 }
 
-/* What follows the last of these marks: agents may change their mind. */
+/* Returns the text after the last occurrence of `mark`, or NULL. An agent can report several reasons, and the
+ * last one counts. */
 static const char *find_last(const char *output, const char *mark)
 {
         const char *found = NULL;
@@ -159,7 +163,8 @@ static const char *find_last(const char *output, const char *mark)
         return found;
 }
 
-/* Given as such, or logged as an error. */
+/* Copies the agent's exit reason, or else its last logged error, to `text`. Returns false if there is
+ * neither. */
 static bool find_reason(const char *output, char *text, size_t size)
 {
         const char *found = find_last(output, REASON);

@@ -1,8 +1,8 @@
-/* agent.h - how a resource agent of the Open Cluster Framework is called: where it is, what it finds in its
- * environment, what its exit status means.
+/* The calling convention for Open Cluster Framework (OCF) resource agents: where an agent is installed, which
+ * environment variables it receives, and what its exit status means.
  *
- * The convention is the OCF resource agent API 1.1; what agents expect beyond it is what Pacemaker gives
- * them. Nothing here runs one. */
+ * The convention is the OCF resource agent API 1.1, plus the additional variables that agents expect from
+ * Pacemaker. This module does not run agents; haven-core and run.h do that. */
 #pragma once
 
 #include "base/instant.h"
@@ -13,6 +13,7 @@
 #define AGENT_PATH 512
 #define AGENT_TEXT 512
 
+/* The exit statuses that the OCF specification defines. */
 enum agent_exit {
         AGENT_SUCCESS = 0,
         AGENT_FAILED = 1,
@@ -31,25 +32,31 @@ enum agent_exit {
 /* One call of an agent. */
 struct agent_call {
         const struct config_resource *resource;
-        const char *action; /* "start", "stop", "monitor" */
-        span timeout;       /* the agent is told how long it has */
-        span interval;      /* of a regular look; 0 for all else */
-        const char *node;   /* this one's name */
-        const char *tools;  /* directory of what stands for Pacemaker's tools; NULL: none */
-        char *const *more;  /* NAME=VALUE, NULL-terminated; NULL: nothing */
+        const char *action; /* The action, such as "start", "stop" or "monitor". */
+        span timeout;       /* The time limit, which is passed to the agent. */
+        span interval;      /* The interval of a recurring health check; 0 for other calls. */
+        const char *node;   /* The name of this node. */
+        const char *tools;  /* The directory of the emulated Pacemaker tools, or NULL. */
+        char *const *more;  /* Additional NAME=VALUE variables, NULL-terminated; may be NULL. */
 };
 
-/* Where agents lie: OCF_ROOT, or /usr/lib/ocf. */
+/* Returns the root directory of the agents: $OCF_ROOT if that is an absolute path, otherwise /usr/lib/ocf. */
 const char *agent_root(void);
-/* Of "heartbeat:IPaddr2"; "" when that is too long. Returns `path`. */
+/* Writes the path of an agent such as "heartbeat:IPaddr2" to `path`, and returns `path`. The result is "" if
+ * the path is too long. */
 const char *agent_path(const char *agent, char path[static AGENT_PATH]);
-/* Its environment, whole; the caller frees each text and the list. NULL: no memory. */
+/* Returns the complete environment for a call as a NULL-terminated array, or NULL if memory runs out. The
+ * caller frees each string and the array. */
 char **agent_environment(const struct agent_call *call);
-/* Agents keep notes in a directory that a package or a cluster's manager makes at boot. */
+/* Creates the directory in which agents keep their temporary state (HA_RSCTMP). Agents expect their package
+ * or the cluster manager to create this directory at boot. */
 void agent_make_notes(void);
 
-/* Whether trying again cannot help: it is the machine or the configuration that has to change. */
+/* Returns true if the wait status `status` reports an error that a retry cannot fix, because the machine or
+ * the configuration has to change first. */
 bool agent_exit_is_hopeless(int status);
-/* What happened, for people: the reason that the agent gave last, or the end of what it printed, and what its
- * exit status means. `status`: as waitpid() gives it; `said`: what to take where it gave no reason. */
+/* Describes the result of a call for operators, and returns `text`. The description consists of the last
+ * reason that the agent gave in `output` and the meaning of its exit status. `status` is a wait status as
+ * from waitpid(), or -1. `said` is the message to use if the agent gave no reason, such as the end of its
+ * output. */
 const char *agent_explain(int status, const char *output, const char *said, char text[static AGENT_TEXT]);

@@ -1,3 +1,5 @@
+/* Prints the exit reasons, events and problems of haven's agent-like helper programs in the format that
+ * haven-core parses. */
 #include "agent/called.h"
 
 #include "agent/agent.h"

@@ -1,20 +1,23 @@
-/* called.h - what haven's own programs share that are called as agents (haven-mount, haven-nfs, haven-gluster). Each does
- * one thing and ends. */
+/* Shared functions for those of haven's own programs that are called like OCF agents (haven-mount, haven-nfs,
+ * haven-gluster). Each of these programs performs one action and exits. */
 #pragma once
 
 #include <stdbool.h>
 
-/* Ends it with a status of enum agent_exit (agent.h), and says why as agents do: on one line, cut where it is too long. */
+/* Exits with `status`, a value of enum agent_exit (agent.h). The message is printed as an OCF exit reason, on
+ * one line, and is truncated if it is too long. */
 void __attribute__((noreturn, format(printf, 2, 3))) fail(int status, const char *format, ...);
-/* Of its environment, such as OCF_RESKEY_device; "" where it is not there. */
+/* Returns the value of an environment variable such as OCF_RESKEY_device, or "" if the variable is not
+ * set. */
 const char *parameter(const char *name);
-/* One line that havend tells as an event. */
+/* Prints one line that havend logs as an event. */
 void __attribute__((format(printf, 1, 2))) tell(const char *format, ...);
-/* One line that havend raises as a problem (resource/storage.c lists the codes). `node` is the affected node: "" for this
- * node, or "*" for the whole cluster. */
+/* Prints one line that havend raises as a problem (resource/storage.c lists the codes). `node` is the
+ * affected node: "" for this node, or "*" for the whole cluster. */
 void __attribute__((format(printf, 3, 4)))
 report_problem(const char *code, const char *node, const char *format, ...);
 /* Reports a problem of this node, and ends the program with AGENT_DEGRADED and the same text. */
 void __attribute__((noreturn, format(printf, 2, 3))) fail_degraded(const char *code, const char *format, ...);
-/* With those above it. True: it was not there before. Fails where it cannot be, or is something else. */
+/* Creates a directory and any missing parents. Returns true if the directory was created, and false if it
+ * already existed. Exits through fail() if the directory cannot be created or `path` is not a directory. */
 bool directory_make(const char *path);

@@ -1,8 +1,10 @@
-/* haven-crm - what promotable agents find in the place of Pacemaker's tools. It goes by the names of seven programs:
- * crm_master, crm_attribute, attrd_updater, crm_node, crm_mon, crm_resource and pacemakerd, and answers those of
- * their options that agents use. It asks havend, over the socket that lies beside it (src/resource/tools.h).
+/* haven-crm emulates the Pacemaker tools that promotable OCF agents call. It is invoked under the names of
+ * seven programs (crm_master, crm_attribute, attrd_updater, crm_node, crm_mon, crm_resource and pacemakerd),
+ * and implements the options that agents use. It gets its answers from haven-core, through a socket in the
+ * same directory as these tools (src/resource/tools.h).
  *
- * What cannot be asked is an error, with a status of its own: never "there is none". */
+ * A failed query has its own exit status, so that an agent never mistakes the failure for an attribute that
+ * is not set. */
 #include "base/text.h"
 
 #include <errno.h>
@@ -16,10 +18,10 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#define NONE     6   /* what Pacemaker's say where there is no such attribute */
-#define UNKNOWN  124 /* theirs for a time-out */
+#define NONE     6   /* Pacemaker's exit status for an attribute that does not exist. */
+#define UNKNOWN  124 /* Pacemaker's exit status for a timeout. */
 #define ANSWER   8192
-#define PATIENCE 30000 /* ms; havend has less */
+#define PATIENCE 30000 /* The query timeout in milliseconds; haven-core's own timeout is shorter. */
 
 enum deed { GET, PUT, DROP };
 
@@ -30,7 +32,7 @@ struct call {
         bool quiet, cluster, ever;
         char name[256];
         const char *node, *value, *fallback, *parameter, *resource;
-        char flag; /* of crm_node: n, p, q, l, i */
+        char flag; /* The option of crm_node: 'n', 'p', 'q', 'l' or 'i'. */
         bool locates;
 };
 
@@ -41,7 +43,7 @@ static const char *variable(const char *name)
         return value ? value : "";
 }
 
-/* --- asking --- */
+/* --- Queries to haven-core --- */
 
 static void __attribute__((noreturn)) give_up(const struct call *c, const char *why)
 {
@@ -49,7 +51,8 @@ static void __attribute__((noreturn)) give_up(const struct call *c, const char *
         exit(UNKNOWN);
 }
 
-/* "ok", "none" or "error" on its first line; returns what follows, or NULL for "none". */
+/* Sends a query and waits for the reply, whose first line is "ok", "none" or "error". Returns the rest of the
+ * reply in a static buffer for "ok", and NULL for "none". Exits on any error. */
 static char *ask(const struct call *c, const char *question)
 {
         static char text[ANSWER + 1];
@@ -74,7 +77,7 @@ static char *ask(const struct call *c, const char *question)
         return rest ? rest : first + strlen(first);
 }
 
-/* --- attributes --- */
+/* --- Attributes --- */
 
 static int attribute(struct call *c)
 {
@@ -106,7 +109,7 @@ static int attribute(struct call *c)
         return 0;
 }
 
-/* --- the cluster --- */
+/* --- Cluster status --- */
 
 static int view_nodes(const struct call *c)
 {
@@ -148,7 +151,8 @@ static void print_nodes(const char *text)
         puts("  </nodes>");
 }
 
-/* As crm_mon --output-as=xml prints it: agents search its lines. */
+/* Prints the cluster status like `crm_mon --output-as=xml`. The line layout matters, because agents search
+ * the output line by line. */
 static int view_all(const struct call *c)
 {
         const char *text = ask(c, "view");
@@ -190,11 +194,11 @@ static int view_resource(const struct call *c)
         return 0;
 }
 
-/* --- options --- */
+/* --- Options --- */
 
 static const struct option_row {
-        const char *shown; /* of which tools; "": of all */
-        const char *words; /* between blanks */
+        const char *shown; /* The tool that has this option, or "" for all tools. */
+        const char *words; /* The spellings of the option, each surrounded by spaces. */
         char means;
         bool value;
 } options[] = {
@@ -265,7 +269,7 @@ static void take(struct call *c, char means, const char *value)
         case 'q':
         case 'l':
         case 'i': c->flag = means; break;
-        default: break; /* GET is what is done anyway */
+        default: break; /* The option is ignored, or selects GET, which is the default. */
         }
 }
 
@@ -292,7 +296,7 @@ int main(int argc, char **argv)
 
         text_copy(c.directory, sizeof(c.directory), variable("HA_SBIN_DIR"));
         if (strcmp(tool, "pacemakerd") == 0) {
-                puts("Pacemaker 2.1.5"); /* agents take the node's name from crm_node then */
+                puts("Pacemaker 2.1.5"); /* This version makes agents get the node name from crm_node. */
                 return 0;
         }
         if (strcmp(tool, "haven-crm") == 0 || !c.directory[0]) {

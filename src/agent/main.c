@@ -1,9 +1,13 @@
-/* haven-agent - asks an OCF resource agent to describe itself, and says it in JSON, or the times alone that
- * it recommends. Nothing is started: it runs the agent's `meta-data`, without privileges and not for long.
+/* haven-agent reads the metadata of an OCF resource agent, and prints either all of it as JSON or only the
+ * timeouts that the agent recommends. It starts no resource: it runs only the agent's `meta-data` action,
+ * without privileges and with a time limit.
  *
  *   haven-agent describe heartbeat:IPaddr2
- *   haven-agent times heartbeat:IPaddr2      "START STOP MONITOR INTERVAL", milliseconds, 0: not said
- *                                            "reloadable NAME,NAME," if the agent has the action reload-agent */
+ *   haven-agent times heartbeat:IPaddr2
+ *
+ * `times` prints "START STOP MONITOR INTERVAL" in milliseconds, with 0 for a value that the agent does not
+ * specify. If the agent has the action reload-agent, a second line "reloadable NAME,NAME," lists the
+ * reloadable parameters. */
 #include "agent/agent.h"
 #include "agent/meta.h"
 #include "agent/run.h"
@@ -20,9 +24,10 @@
 #include <unistd.h>
 
 #define DESCRIPTION (1 << 20)
-#define LIMIT       span_s(30) /* a shell needs half a second for it; a busy machine a multiple */
-#define NAMES_MAX   2048       /* bytes; havend reads a limited amount of output */
-#define WHY         1024
+/* A shell agent needs half a second, and several times that on a busy machine. */
+#define LIMIT     span_s(30)
+#define NAMES_MAX 2048 /* In bytes; havend reads only a limited amount of output. */
+#define WHY       1024
 
 static json_t *describe(const char *agent, char *why)
 {
@@ -63,7 +68,8 @@ static json_t *describe(const char *agent, char *why)
         return meta;
 }
 
-/* That of the ordinary role, and of the cheapest look where there are several. */
+/* Returns the metadata of an action, or NULL. If the action is listed several times, prefers the entry for
+ * the unpromoted role and for the cheapest check (depth 0). */
 static const json_t *find_action(const json_t *meta, const char *name)
 {
         const json_t *found = NULL, *action;
@@ -126,7 +132,8 @@ int main(int argc, char **argv)
                 fprintf(stderr, "cannot drop privileges: %s\n", privilege_explain_user_switch(error, cause));
                 return 1;
         }
-        setpriority(PRIO_PROCESS, 0, 10); /* nobody waits for it who serves */
+        /* Use a low priority, because no running service waits for the metadata. */
+        setpriority(PRIO_PROCESS, 0, 10);
         json_t *meta = describe(argv[2], why);
         if (!meta) {
                 fprintf(stderr, "%s\n", why);

@@ -1,3 +1,4 @@
+/* Parses the XML metadata of an OCF agent with expat. This code runs in haven-agent, without privileges. */
 #include "agent/meta.h"
 
 #include "base/expat_compat.h"
@@ -8,15 +9,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define TEXT_MAX 65536 /* of one element; the longest known have some thousand characters */
+#define TEXT_MAX 65536 /* The limit for one element; the longest known text has a few thousand characters. */
 
 struct reader {
         XML_Parser parser;
         json_t *root;
-        json_t *parameter; /* the one being read, or NULL; borrowed */
+        json_t *parameter; /* The parameter being parsed, or NULL; a borrowed reference. */
         bool in_action;
         bool is_agent;
-        char *text; /* of the element that has text, or NULL */
+        char *text; /* The text of the current description element, or NULL. */
         size_t used;
 };
 
@@ -34,7 +35,8 @@ static void set_text(json_t *object, const char *name, const char *text)
                 json_object_set_new(object, name, json_string(text));
 }
 
-/* "20s", "20", "2min", "500ms": what Pacemaker takes, and so what agents write. */
+/* Parses a time in Pacemaker's notation, which agents use: "20s", "20", "2min" or "500ms". Returns
+ * milliseconds, or 0 if the time is invalid. */
 static long long read_time(const char *text)
 {
         static const struct {
@@ -160,7 +162,8 @@ static void XMLCALL on_end(void *user, const XML_Char *name)
                 return;
         trim(r->text);
         json_t *of = r->parameter ? r->parameter : r->root;
-        if (!r->in_action && r->text[0] && !json_object_get(of, member)) /* the first language is English */
+        /* If a description is given in several languages, keep the first, which is English. */
+        if (!r->in_action && r->text[0] && !json_object_get(of, member))
                 set_text(of, member, r->text);
         free(r->text);
         r->text = NULL;

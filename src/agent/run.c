@@ -1,3 +1,4 @@
+/* Forks a program, collects its output, and kills its process group if the time limit expires. */
 #include "agent/run.h"
 
 #include <errno.h>
@@ -18,12 +19,12 @@ static void __attribute__((noreturn)) child(const struct agent_run *run, int out
             chdir("/") == -1)
                 _exit(127);
         if (null > STDERR_FILENO)
-                close(null); /* LVM complains of what it inherits */
+                close(null); /* LVM warns about inherited descriptors. */
         execve(run->argv[0], run->argv, run->env);
         _exit(127);
 }
 
-/* False at its end. */
+/* Reads the available output. Returns false at end of file or on an error. */
 static bool read_some(struct agent_run *run, int fd)
 {
         char lost[4096];
@@ -37,7 +38,8 @@ static bool read_some(struct agent_run *run, int fd)
         return n > 0;
 }
 
-/* Whether it ended within its limit. */
+/* Collects output until the program exits. Returns false if the program did not exit within the time
+ * limit. */
 static bool wait_for(struct agent_run *run, int pidfd, int output)
 {
         instant end = instant_add(instant_now(), run->limit);
@@ -75,7 +77,7 @@ int agent_run(struct agent_run *run)
         bool ended = !error && wait_for(run, pidfd, output[0]);
         if (pid != -1 && !ended) {
                 if (kill(-pid, SIGKILL) == -1)
-                        kill(pid, SIGKILL); /* not yet the leader of its session */
+                        kill(pid, SIGKILL); /* The child has not called setsid() yet. */
         }
         int status = -1;
         while (pid != -1 && waitpid(pid, &status, 0) == -1 && errno == EINTR)
