@@ -1,10 +1,14 @@
-/* haven-alert: tells one message, by mail, to a webhook, or to the system's log, and ends.
+/* The haven-alert helper program. It delivers one message by mail, to a webhook or to the system log, and
+ * exits.
  *
- * Started by the core for each message, with the message as JSON on standard input. What only root may read
- * (a password) is read first; then everything is given up, and only then a server is spoken to. Exit status
- * 0: told; 3: this message is refused for good; else it may be told later. A line on standard output says
- * why; with status 0 it says what was not quite right, and further lines name the addresses that may be
- * reached later.
+ * haven-core starts this program for each message and passes the message as JSON on standard input. The
+ * program first reads the files that may require root (a password, CA certificates). It then drops all
+ * privileges, and only afterwards contacts a server.
+ *
+ * The exit status is 0 if the message was delivered, 3 if the recipient rejected this message permanently,
+ * and any other value if a later attempt may succeed. The first line on standard output gives the reason for
+ * a failure. With status 0, that line is a warning, and any further lines list the mail addresses that should
+ * be retried later.
  *
  * The input {"probe": SETTINGS} checks that a message could be delivered, and delivers nothing. */
 #include "alert/message.h"
@@ -33,8 +37,8 @@
 
 #define MESSAGE_MAX (1024 * 1024)
 #define CA_MAX      (512 * 1024)
-#define ANSWER_MAX  (64 * 1024) /* of a webhook's answer */
-#define WORDS_MAX   200         /* of it, for people */
+#define ANSWER_MAX  (64 * 1024) /* Maximum size of a webhook's response body. */
+#define WORDS_MAX   200         /* Bytes of the response that are kept for the error message. */
 
 const char *text_of(const struct message *m, const char *key)
 {
@@ -63,7 +67,7 @@ const char *origin_of(const char *url, char text[static ORIGIN_TEXT])
         return text;
 }
 
-/* --- what root reads --- */
+/* --- Files that are read before privileges are dropped --- */
 
 static bool read_secret(struct message *m)
 {
@@ -144,11 +148,11 @@ static void prepare(struct message *m)
                 curl_trust_certificates(m->curl, &ca);
 }
 
-/* --- webhook --- */
+/* --- Webhooks --- */
 
 struct answer {
         size_t n;
-        char words[WORDS_MAX]; /* how it begins */
+        char words[WORDS_MAX]; /* The beginning of the response body. */
 };
 
 static size_t take_answer(char *bytes, size_t size, size_t count, void *user)
@@ -162,8 +166,9 @@ static size_t take_answer(char *bytes, size_t size, size_t count, void *user)
         return a->n > ANSWER_MAX ? 0 : n;
 }
 
-/* It will not take this message, however often it is asked. Not: it does not take any now, for want of a
- * right, an address or time. */
+/* Returns true if the HTTP status means that the server will never accept this particular message. The
+ * statuses in `others` mean that the server currently accepts no message at all, for example because of a
+ * missing permission, a wrong URL or a rate limit, so a retry may succeed. */
 static bool is_final(long status)
 {
         static const short others[] = {401, 402, 403, 404, 405, 407, 408, 421, 423, 425, 429};
@@ -186,7 +191,7 @@ static int call_webhook(struct message *m)
 
         json_array_foreach(json_object_get(m->json, "header"), i, header)
         {
-                /* a length of theirs would cut the message */
+                /* Ignore a configured Content-Length header, because it would truncate the message. */
                 if (strncasecmp(json_string_value(header), "Content-Length:", 15) != 0)
                         headers = curl_slist_append(headers, json_string_value(header));
         }
@@ -208,17 +213,17 @@ static int call_webhook(struct message *m)
         curl_slist_free_all(headers);
         free(body);
         if (m->probe ? r == CURLE_OK : status >= 200 && status <= 299)
-                return EXIT_SUCCESS; /* however long its answer was */
+                return EXIT_SUCCESS; /* A 2xx status counts even if the response was too long to read. */
         origin_of(text_of(m, "url"), origin);
         if (m->probe || status == 0)
                 return fail(origin, m->error[0] ? m->error : curl_easy_strerror(r));
-        bool words = answer.words[0] != '\0' && answer.words[0] != '<'; /* not a page for browsers */
+        bool words = answer.words[0] != '\0' && answer.words[0] != '<'; /* Do not quote an HTML page. */
         printf("%s: HTTP status %ld, expected 200-299%s%s\n", origin, status, words ? ": " : "",
                words ? text_clean(redact(answer.words)) : "");
         return is_final(status) ? TELL_REFUSED : TELL_LATER;
 }
 
-/* --- the system's log --- */
+/* --- System log --- */
 
 static const char *member(const json_t *object, const char *name)
 {
@@ -273,9 +278,9 @@ static int write_log(const struct message *m)
         return EXIT_SUCCESS;
 }
 
-/* --- programs --- */
+/* --- Alert programs --- */
 
-/* Why the file cannot be executed, or NULL. */
+/* Returns the reason why the file cannot be executed, or NULL if it can. */
 static const char *why_not_executable(const char *path)
 {
         struct stat st;
@@ -312,7 +317,8 @@ int main(void)
 
         if (!read_message(&m) || !read_secret(&m) || !read_ca(&m))
                 return TELL_LATER;
-        if (m.probe && text_of(&m, "program")[0]) /* alert programs run with the privileges of havend */
+        /* Probe before dropping privileges, because alert programs run with the privileges of havend. */
+        if (m.probe && text_of(&m, "program")[0])
                 return probe_program(text_of(&m, "program"));
         r = sandbox_enter();
         if (r != 0) {

@@ -1,3 +1,4 @@
+/* Builds the webhook messages for chat services. haven-core passes them to haven-alert, which posts them. */
 #include "alert/chat.h"
 
 #include <assert.h>
@@ -5,21 +6,23 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* A notice is some 500 characters at most. Discord takes 4096 in a block, Mattermost 16383 in a post, Teams
- * 28 KB with all that is around them. */
+/* A notification has at most about 500 characters. Discord accepts 4096 characters in an embed, Mattermost
+ * 16383 in a post, and Teams 28 KB including the surrounding JSON. */
 size_t chat_most(enum webhook_style style)
 {
         return style == WEBHOOK_DISCORD ? 7 : style == WEBHOOK_TEAMS ? 15 : 25;
 }
 
-/* Without what would end the quotation, or mean something to the service in spite of it. */
+/* Writes `text`, replacing the characters that would end the code block, or that the chat service interprets
+ * even inside a code block. */
 static void put(FILE *to, enum webhook_style style, const char *text)
 {
         for (; *text != '\0'; text++) {
                 if (*text == '`')
                         fputc('\'', to);
                 else if (*text == '<' && style == WEBHOOK_GOOGLE_CHAT)
-                        fputs("\u2039", to); /* it knows no way to write one that calls nobody */
+                        /* Google Chat has no escape for '<', which can begin a mention. */
+                        fputs("\u2039", to);
                 else if (*text == '<' && style == WEBHOOK_SLACK)
                         fputs("&lt;", to);
                 else if (*text == '>' && style == WEBHOOK_SLACK)
@@ -50,7 +53,7 @@ static void set_text(json_t *object, const char *key, const char *text)
         json_object_set_new(object, key, notice_json_text(text));
 }
 
-/* One text with marks around it: `subject` and a block of the rest. */
+/* Builds a Markdown message with `subject` as inline code and `body` as a code block. */
 static json_t *marked(enum webhook_style style, const char *subject, const char *body)
 {
         json_t *message = json_object();
@@ -73,7 +76,8 @@ static json_t *marked(enum webhook_style style, const char *subject, const char 
         return message;
 }
 
-/* A card: each line by itself, for no mark is read in such a block, not even a line's end. */
+/* Builds an Adaptive Card for Teams. Each line becomes a RichTextBlock of its own, because Teams interprets
+ * no markup in such a block, not even a newline. */
 static json_t *card(const char *subject, char *body)
 {
         json_t *lines = json_array(), *message = json_object();
@@ -89,7 +93,7 @@ static json_t *card(const char *subject, char *body)
                                                         "text", notice_json_text(line)));
         set_text(message, "type", "message");
         set_text(message, "summary", subject);
-        set_text(message, "text", subject); /* for the connectors of old, which read no card */
+        set_text(message, "text", subject); /* For legacy Teams connectors, which ignore the card. */
         json_object_set_new(message, "attachments",
                             json_pack("[{s:s,s:{s:s,s:s,s:o}}]", "contentType",
                                       "application/vnd.microsoft.card.adaptive", "content", "type",

@@ -1,3 +1,5 @@
+/* Prepares the arguments, environment and input of the child process that delivers a notification, runs the
+ * process with a timeout, and interprets its exit status. */
 #include "alert/deliver.h"
 
 #include "alert/chat.h"
@@ -19,30 +21,30 @@
 #define VARIABLE_SIZE 512
 #define ARGUMENTS_MAX 64
 #define SAID_MAX      16384
-#define GRACE         span_s(2) /* haven-alert keeps to the time itself */
+#define GRACE         span_s(2) /* Extra time for haven-alert, which enforces the timeout itself. */
 #define PROBE_TIMEOUT span_s(20)
 #define PATH          "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 struct delivery {
-        char *program; /* the user's; NULL: one of ours */
+        char *program; /* The user's alert program, or NULL for haven-alert. */
         struct child *child;
-        uv_timer_t *timer; /* freed when libuv has closed it */
-        int output;        /* read end of what it says; -1: nothing is read */
+        uv_timer_t *timer; /* Freed after libuv has closed the handle. */
+        int output;        /* Read end of the child's output pipe, or -1 if there is none. */
         bool cut;
         delivery_done_fn *on_done;
         void *user;
 };
 
-/* What a child is given. */
+/* The arguments, environment and file descriptors of a child process. */
 struct call {
         char *argv[ARGUMENTS_MAX + 1];
         size_t argc;
         char variable[VARIABLES_MAX][VARIABLE_SIZE];
         char *environment[VARIABLES_MAX + 1];
-        char group[NAME_SIZE], service[NAME_SIZE], when[24]; /* what arguments point to */
+        char group[NAME_SIZE], service[NAME_SIZE], when[24]; /* Storage for the strings in `argv`. */
         size_t variables;
         int input;
-        int output; /* write end; 0: our standard error */
+        int output; /* Write end of the output pipe, or 0 to use haven-core's standard error. */
 };
 
 bool deliver_gathers(enum alert_kind kind)
@@ -67,7 +69,8 @@ size_t deliver_most(const struct config_alert *a)
                                                                      : DELIVER_BATCH_MAX;
 }
 
-/* One NAME=value on one line, whatever the value holds. */
+/* Adds NAME=value to the environment. Control characters in the value are replaced, so that the variable fits
+ * on one line. */
 static void add_variable(struct call *c, const char *name, const char *value)
 {
         char *text = c->variable[c->variables];
@@ -84,7 +87,8 @@ static void add_argument(struct call *c, const char *text)
                 c->argv[c->argc++] = (char *)text;
 }
 
-/* A file in memory that holds the text: a pipe might not take all of it. */
+/* Returns the descriptor of an in-memory file that contains `text`, or a negative errno. A pipe is not used
+ * because the text might exceed its capacity. */
 static int make_input(const char *text, size_t n)
 {
         int fd = memfd_create("alert", MFD_CLOEXEC);
@@ -139,7 +143,8 @@ static int make_exec(const struct delivery_setup *s, struct call *c)
         return c->input < 0 ? c->input : 0;
 }
 
-/* The hosts of the watch in one argument, as mon gives them. */
+/* Returns the hosts of the watch as one space-separated argument, as mon passes them. The caller frees the
+ * string. */
 static char *mon_hosts(const struct config *config, const struct notice *n, const struct notice_parts *parts)
 {
         int w = config_find_watch(config, parts->watch);
@@ -157,7 +162,8 @@ static char *mon_hosts(const struct config *config, const struct notice *n, cons
         return text;
 }
 
-/* What is no watch has the group "haven" and its kind of event as the service. mon(8), "ALERT PROGRAMS". */
+/* Prepares a call as described in mon(8), "ALERT PROGRAMS". A notification that is not about a watch uses
+ * "haven" as the group and its event type as the service. */
 static int make_mon(const struct delivery_setup *s, struct call *c, char **ret_hosts)
 {
         const struct notice *n = s->notice;
@@ -228,11 +234,12 @@ static span timeout_of(const struct delivery_setup *s)
 {
         if (!is_probe(s))
                 return s->alert->timeout;
-        /* the timeout of an alert program says nothing about the time that haven-alert needs */
+        /* The timeout of an alert program is unrelated to the time that haven-alert needs for a probe. */
         return s->alert->argv ? PROBE_TIMEOUT : span_min(s->alert->timeout, PROBE_TIMEOUT);
 }
 
-/* The destination of the alert. If `only` is not empty, it replaces the recipients. */
+/* Returns the destination settings of the alert as JSON. If `only` is not empty, it replaces the
+ * recipients. */
 static json_t *settings_json(const struct delivery_setup *s, const char *only)
 {
         const struct config_alert *a = s->alert;
@@ -345,7 +352,8 @@ void delivery_release(struct delivery *d)
         delivery_free(d);
 }
 
-/* What it says: why, and on further lines what is left. Both are within `text`. */
+/* Reads the output of haven-alert. Leaves the first line (the reason) in `text`, and returns the remaining
+ * lines (the recipients to retry), which are also stored in `text`. */
 static const char *read_said(struct delivery *d, char text[static SAID_MAX])
 {
         ssize_t n = d->output == -1 ? 0 : read(d->output, text, SAID_MAX - 1);
@@ -365,13 +373,15 @@ static const char *read_said(struct delivery *d, char text[static SAID_MAX])
 static enum delivery_end end_of(const struct delivery *d, int status)
 {
         if (d->cut || !WIFEXITED(status) || (WEXITSTATUS(status) != 0 && d->output == -1))
-                return DELIVERY_LATER; /* a program's own status says no more than that */
+                /* The exit status of a user's program cannot signal a permanent rejection. */
+                return DELIVERY_LATER;
         return WEXITSTATUS(status) == 0   ? DELIVERY_TOLD
                : WEXITSTATUS(status) == 3 ? DELIVERY_REFUSED
                                           : DELIVERY_LATER;
 }
 
-/* A program of ours needs no name: people cannot mend it by another one. */
+/* Prefixes `why` with the path of the user's alert program. haven-alert is not named, because the operator
+ * cannot configure its path. */
 static const char *name_program(const struct delivery *d, const char *why, char text[static SAID_MAX])
 {
         text_format(text, DELIVER_REASON, "%s%s%s", d->program ? d->program : "", d->program ? ": " : "",

@@ -1,7 +1,9 @@
-/* deliver.h - runs what tells people: one child process for each message.
+/* Delivers notifications by starting one child process for each message. Runs in the event loop of
+ * haven-core.
  *
- * exec and mon run the user's own program. Mail, webhook and journal run haven-alert, unprivileged, with the
- * message as JSON on its standard input; what it says on its standard output, a line, is why it failed. */
+ * Alerts of type exec and mon run the user's own program. Alerts of type mail, webhook and journal run the
+ * unprivileged helper haven-alert. The helper reads the message as JSON from its standard input, and writes
+ * the reason for a failure as one line to its standard output. */
 #pragma once
 
 #include "alert/notice.h"
@@ -15,33 +17,36 @@
 struct delivery;
 
 enum delivery_end {
-        DELIVERY_TOLD,   /* `why`: what was not quite right */
-        DELIVERY_LATER,  /* it may be told later */
-        DELIVERY_REFUSED /* this message never will be, another may */
+        DELIVERY_TOLD,   /* Delivered. `why` is a warning or empty. */
+        DELIVERY_LATER,  /* Failed, but a later attempt may succeed. */
+        DELIVERY_REFUSED /* This message was rejected permanently; others may be accepted. */
 };
 
-/* `left`: of a mail that was told, the addresses that may be reached later, a line each. The delivery is
- * freed afterwards. */
+/* Called once when a delivery has ended. For a delivered mail, `left` lists the recipients that should be
+ * retried later, one per line. The delivery is freed automatically and must not be used any more. The strings
+ * are valid only during the call. */
 typedef void delivery_done_fn(void *user, enum delivery_end end, const char *why, const char *left);
 
 struct delivery_setup {
         uv_loop_t *loop;
-        const struct config *config; /* needed during the call */
+        const struct config *config; /* Must be valid only during deliver(). */
         const struct config_alert *alert;
-        const char *program;         /* absolute path of haven-alert */
-        const struct notice *notice; /* `count` of them; one for exec and mon */
-        size_t count;     /* 0: a probe, in which haven-alert checks the destination and delivers nothing */
-        const char *id;   /* of the message, the same when it is tried again */
-        unsigned dropped; /* so many before it could never be told */
+        const char *program;         /* Absolute path of haven-alert. */
+        const struct notice *notice; /* Array of `count` notifications; exactly one for exec and mon. */
+        size_t count;                /* If 0, haven-alert only probes the destination and delivers nothing. */
+        const char *id;              /* Message ID, which stays the same across retries. */
+        unsigned dropped;            /* Number of earlier notifications that were dropped. */
         delivery_done_fn *on_done;
         void *user;
 };
 
-/* Whether a message of this alert can tell several things. */
+/* Returns true if alerts of this type can combine several notifications into one message. */
 bool deliver_gathers(enum alert_kind kind);
-/* And how many: 1 to DELIVER_BATCH_MAX. */
+/* Returns the maximum number of notifications per message, from 1 to DELIVER_BATCH_MAX. */
 size_t deliver_most(const struct config_alert *a);
-/* 0, or a negative errno when it cannot even be begun. */
+/* Starts a delivery. Returns 0, or a negative errno if the delivery could not be started; `on_done` is then
+ * not called. */
 int deliver(const struct delivery_setup *setup, struct delivery **ret_delivery);
-/* Ends it, unheard: one that went on would tell what somebody is about to tell again. */
+/* Kills the child process and frees the delivery without calling `on_done`. If the process continued, it
+ * would duplicate the message when the notification is delivered again. */
 void delivery_release(struct delivery *d);

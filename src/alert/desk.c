@@ -1,3 +1,5 @@
+/* The alert queue of haven-core: stores notifications in the replicated alert state, batches them, applies
+ * the rate limit and retries failed deliveries. */
 #include "alert/desk.h"
 
 #include "alert/desk_inside.h"
@@ -15,10 +17,11 @@
 
 #define RETRY_MOST    span_s(900)
 #define CLOCK_STEP_US 1000000LL
-#define ALONE_MOST_US                                                                                        \
-        (5 * 86400000000LL) /* so long a mail server, too, tries one address (RFC 5321 4.5.4.1) */
+/* How long a single mail recipient is retried. Mail servers use the same limit (RFC 5321 4.5.4.1). */
+#define ALONE_MOST_US (5 * 86400000000LL)
 
-/* The time of a new notice. Those of a node stay in their order, though its clock is set back a little. */
+/* Returns the timestamp for a new notification. The timestamps of one node keep increasing even if its clock
+ * is set back by less than CLOCK_STEP_US. */
 static int64_t next_us(struct desk *d)
 {
         int64_t now = wall_now_us();
@@ -61,7 +64,7 @@ static struct teller *teller_of(struct desk *d, const char *name, const char *on
         return t;
 }
 
-/* --- what waits --- */
+/* --- Pending notifications --- */
 
 static void count_dropped(struct teller *t)
 {
@@ -74,7 +77,7 @@ static bool read_notice(const struct board_record *r, struct notice *ret_notice)
         return notice_decode(r->bytes, r->n, ret_notice) == 0;
 }
 
-/* Whether this node is the one to tell it. */
+/* Returns true if this node is responsible for delivering the notification. */
 static bool is_ours(const struct desk *d, const struct board_record *r)
 {
         switch (d->role) {
@@ -85,7 +88,8 @@ static bool is_ours(const struct desk *d, const struct board_record *r)
         return false;
 }
 
-/* What waits for this teller and is its to tell, the most urgent first. */
+/* Fills `list` with the pending notifications of `t` that this node must deliver, the most urgent first.
+ * Returns their number. */
 static size_t collect(const struct teller *t, struct waiting list[static DESK_NOTICES_MAX])
 {
         const struct desk *d = t->desk;
@@ -103,8 +107,8 @@ static size_t collect(const struct teller *t, struct waiting list[static DESK_NO
         return count;
 }
 
-/* Makes room for another by dropping what is missed least: an address that could not be reached with the
- * others, old news, the oldest failure. */
+/* Drops the least important notification to make room for another. Retries for a single mail recipient are
+ * dropped first, then old informational notifications, then the oldest failure. */
 static void make_room(struct desk *d)
 {
         const struct board_record *r, *least = NULL;
@@ -154,7 +158,8 @@ void desk_take(struct desk *d, int alert, unsigned on, const char *kind, const c
         desk_look(d);
 }
 
-/* The name of a watch also selects the subjects WATCH:SERVICE. */
+/* Returns true if the alert's `about` setting selects `subject`. The name of a watch also selects the
+ * subjects WATCH:SERVICE. */
 static bool is_about(const struct config_alert *a, const char *subject)
 {
         for (char **name = a->about; name != NULL && *name != NULL; name++) {
@@ -173,7 +178,8 @@ void desk_raise(struct desk *d, unsigned on, const char *kind, const char *subje
         for (int i = 0; i < (int)d->config->alert_count; i++) {
                 const struct config_alert *a = &d->config->alert[i];
 
-                /* an escalation waits for nobody's acknowledgement here: this is over, not going on */
+                /* Skip escalation alerts (setting `unacknowledged`). These events are not ongoing failures,
+                 * so nobody can acknowledge them. */
                 if ((a->on & on) == 0 || !is_about(a, subject) || a->unacknowledged.us > 0)
                         continue;
                 if (id != NULL)
@@ -185,11 +191,11 @@ void desk_raise(struct desk *d, unsigned on, const char *kind, const char *subje
         }
 }
 
-/* --- telling --- */
+/* --- Delivery --- */
 
 static void arm(struct desk *d, span after);
 
-/* What went before, whoever told it. */
+/* Returns the times of the alert's recent deliveries by any node. */
 static struct sent read_sent(const struct desk *d, const char *alert)
 {
         const struct board_record *r = board_get(d->board, board_key(BOARD_SENT, alert));
@@ -200,8 +206,8 @@ static struct sent read_sent(const struct desk *d, const char *alert)
         return s;
 }
 
-/* How long until the next message may go, by `most`. News leave a quarter of it to failures: the start of a
- * large cluster does not silence the death of a node after it. */
+/* Informational notifications may use only three quarters of the rate limit (`most`). Otherwise the many
+ * notifications from the start of a large cluster could delay the report of a subsequent node failure. */
 span desk_allowed_in(const struct desk *d, const struct config_alert *a, bool news)
 {
         const struct sent s = read_sent(d, a->name);
@@ -238,11 +244,14 @@ static void failed(struct teller *t, const char *why)
                 log_info("alert %s: %s", t->name, text);
         text_copy(t->trouble, sizeof(t->trouble), why);
         if (t->count == 1)
-                t->count = 0; /* a mail of several stays that mail, under its Message-ID */
+                /* A batch of several notifications is kept, so that the retry is the same mail with the same
+                 * Message-ID. A single notification is selected again. */
+                t->count = 0;
         arm(d, t->delay);
 }
 
-/* The batch is no longer on the board; for each address that was not reached it is there once more. */
+/* Erases the batch from the alert state. For each recipient in `left` (one per line), queues a copy of each
+ * notification that is addressed to that recipient only. */
 static void finish_batch(struct teller *t, const char *left)
 {
         struct desk *d = t->desk;
@@ -269,7 +278,8 @@ static void finish_batch(struct teller *t, const char *left)
         t->bare = false;
 }
 
-/* One of the batch is in the way of the others: it is looked for by halves, and told in bare words. */
+/* Handles a permanently rejected message. Halves the batch size until the offending notification is isolated,
+ * then retries that notification without its text, and finally drops it. */
 static void refused(struct teller *t, const char *why)
 {
         struct desk *d = t->desk;
@@ -330,7 +340,8 @@ static void on_done(void *user, enum delivery_end end, const char *why, const ch
         desk_look(d);
 }
 
-/* Reads the batch; what others have told meanwhile is no longer part of it. */
+/* Reads the notifications of the current batch and returns their number. Removes from the batch those that
+ * another node has delivered or has become responsible for. */
 static size_t read_batch(struct teller *t, struct notice notice[static DELIVER_BATCH_MAX])
 {
         size_t count = 0;
@@ -377,7 +388,8 @@ static void tell(struct teller *t, const struct config_alert *a)
         }
 }
 
-/* A program that fails for one notice may not for the next: while it fails, each gets its turn. */
+/* Returns the index of the notification to try next. An alert program that fails for one notification may
+ * succeed for another, so the notifications are tried in rotation while deliveries fail. */
 static size_t next_of(const struct teller *t, const struct waiting *list, size_t count)
 {
         for (size_t i = 0; i < count && t->delay.us > 0; i++)
@@ -386,7 +398,8 @@ static size_t next_of(const struct teller *t, const struct waiting *list, size_t
         return 0;
 }
 
-/* Tells what this alert has, or says when it may: zero, nothing is waited for. */
+/* Starts a delivery for `t` if one is due. Returns the time until the next delivery is due, or zero if no
+ * timer is needed. */
 static span teller_look(struct teller *t, const struct config_alert *a)
 {
         static struct waiting list[DESK_NOTICES_MAX];
@@ -397,7 +410,7 @@ static span teller_look(struct teller *t, const struct config_alert *a)
         if (t->delivery != NULL)
                 return SPAN_ZERO;
         if (t->count > deliver_most(a))
-                t->count = 0; /* the alert is of another kind now */
+                t->count = 0; /* A reload has changed the type of the alert. */
         if (read_batch(t, unused) == 0) {
                 size_t waiting = collect(t, list);
                 size_t room = deliver_most(a), most = t->most > 0 && t->most < room ? t->most : room;
@@ -423,7 +436,8 @@ static span teller_look(struct teller *t, const struct config_alert *a)
         return SPAN_ZERO;
 }
 
-/* One for each alert, and for each address that waits alone. */
+/* Creates a `struct teller` for each alert, and for each mail recipient that is retried separately. Erases
+ * such retries once they are older than ALONE_MOST_US. */
 static void find_tellers(struct desk *d)
 {
         const struct board_record *r;
@@ -466,7 +480,7 @@ static void on_timer(uv_timer_t *timer)
         desk_look(timer->data);
 }
 
-/* Looks again then, unless it does so earlier. */
+/* Schedules desk_look() in `after`, unless the timer is already due earlier. */
 static void arm(struct desk *d, span after)
 {
         uint64_t ms = (uint64_t)span_to_ms(after);
@@ -482,7 +496,8 @@ void desk_role(struct desk *d, enum desk_role role)
         if (d->role == role)
                 return;
         d->role = role;
-        /* a batch of the time before is another one now, and what failed there may succeed here */
+        /* Discard the batches and retry delays of the previous role. The new role covers different
+         * notifications, and a delivery that failed before may succeed. */
         for (struct teller *t = d->teller; t != NULL; t = t->next)
                 if (t->delivery == NULL) {
                         t->count = 0;
@@ -491,7 +506,7 @@ void desk_role(struct desk *d, enum desk_role role)
         desk_look(d);
 }
 
-/* --- life --- */
+/* --- Creation, reload and destruction --- */
 
 int desk_new(uv_loop_t *loop, const struct config *config, int self, struct board *board, const char *program,
              const struct desk_hooks *hooks, struct desk **ret_desk)
@@ -546,7 +561,7 @@ static bool is_sent_of_ours(const struct desk *d, uint64_t key)
         return false;
 }
 
-/* What waits for an alert that there is no more, or was told by it, is nobody's. */
+/* Erases the pending notifications and the delivery history of alerts that are not in the configuration. */
 static void forget_strangers(struct desk *d)
 {
         const struct board_record *r;

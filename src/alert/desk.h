@@ -1,10 +1,14 @@
-/* desk.h - where what is to be told waits, and from where it is told.
+/* The alert queue ("desk"), which holds pending notifications and delivers them. Runs in the event loop of
+ * haven-core.
  *
- * Every node's desk shows the same: notices are records of the board (watch/board.h), and so survive restarts
- * and takeovers. One node tells: the leader; one that has seen no leader for a while tells what it alone has
- * seen. What was told is erased from the board. What could not be told is tried again, after a second at
- * first and up to a quarter of an hour later. If the node that tells dies between the moment a mail server
- * has taken a mail and the moment the others know, the next one sends it again, with the same Message-ID. */
+ * Notifications are stored as records in the replicated alert state (watch/board.h). Every node therefore has
+ * the same queue, and the queue survives restarts and failovers. Normally only the cluster leader delivers. A
+ * node that has seen no leader for a while delivers the notifications that no other node has received.
+ *
+ * A delivered notification is erased from the alert state. A failed delivery is retried after a delay that
+ * grows from one second to 15 minutes. If the delivering node fails after a mail server has accepted a mail
+ * but before the other nodes have learned of it, the next leader sends the mail again with the same
+ * Message-ID. */
 #pragma once
 
 #include "alert/notice.h"
@@ -13,54 +17,62 @@
 
 #include <uv.h>
 
-#define DESK_NOTICES_MAX 512 /* of all alerts; beyond it the oldest is dropped, and that is said */
+/* Capacity of the queue for all alerts together. When the queue is full, the least important notification is
+ * dropped and an error is logged. */
+#define DESK_NOTICES_MAX 512
 
 enum desk_role {
-        DESK_WAITS, /* somebody else tells */
+        DESK_WAITS, /* Another node delivers. */
         DESK_LEADS,
-        DESK_ALONE, /* no leader is known: tells what no other node has */
+        DESK_ALONE, /* No leader is known. This node delivers what no other node has. */
 };
 
 struct desk;
 
 struct desk_hooks {
-        /* A notice was told, or is not and why: for the log and the journal. */
+        /* Reports a delivery error, a warning or a successful retry, for the log and the event journal. */
         void (*on_trouble)(void *user, const char *alert, const char *text);
-        /* The board has changed. */
+        /* Called after the queue has changed the replicated alert state. */
         void (*on_change)(void *user);
         void *user;
 };
 
-/* `board` and `hooks->user` must outlive it; `program` is the absolute path of haven-alert. `config` must
- * live until desk_reload() gives another. 0 or a negative errno. */
+/* Creates the queue. `board` and `hooks->user` must outlive the queue, and `config` must stay valid until
+ * desk_reload() replaces it. `self` is this node's index in `config`, and `program` is the absolute path of
+ * haven-alert. Returns 0 or a negative errno. */
 int desk_new(uv_loop_t *loop, const struct config *config, int self, struct board *board, const char *program,
              const struct desk_hooks *hooks, struct desk **ret_desk);
-/* What is under way is cut off, and told by the next desk. The loop must run once more. */
+/* Frees the queue and aborts the deliveries in progress. Their notifications stay in the alert state and are
+ * delivered by the next queue. The event loop must run once more to close the timers. */
 void desk_free(struct desk *d);
+/* Switches to a new configuration. Discards the notifications of removed alerts and retries failed deliveries
+ * at once. */
 void desk_reload(struct desk *d, const struct config *config, int self);
 
-/* Something is to be told to one alert. `id` is the same for the same thing whoever finds it: what was told
- * already, or waits, is not taken twice. */
+/* Queues a notification for the alert with index `alert`. Every node must derive the same `id` for the same
+ * event, because a notification whose `id` is already queued or delivered is ignored. */
 void desk_take(struct desk *d, int alert, unsigned on, const char *kind, const char *subject,
                const char *text, const char *id);
-/* The same to all alerts that want it: about a node or a group. `id`: NULL, it is a thing of its own. */
+/* Queues a notification about a node or a group for every alert that subscribes to it. If `id` is NULL, a
+ * unique ID is generated, so the notification is never treated as a duplicate. */
 void desk_raise(struct desk *d, unsigned on, const char *kind, const char *subject, const char *text,
                 const char *id);
-/* Who tells now. */
+/* Sets the role of this node, which determines the notifications that it delivers. */
 void desk_role(struct desk *d, enum desk_role role);
-/* Other nodes' notices have come, or time has gone by: looks whether something is to be told. */
+/* Starts the deliveries that are due. Call this when notifications have arrived from other nodes or time has
+ * passed. */
 void desk_look(struct desk *d);
 
 struct desk_view {
         size_t waiting;
-        int64_t oldest_wall_us; /* 0: nothing waits */
+        int64_t oldest_wall_us; /* Creation time of the oldest pending notification, or 0 if there is none. */
         unsigned dropped;
-        char trouble[320]; /* "alert mail: ...": why what was tried last was not told; "" */
+        char trouble[320]; /* Why deliveries are failing or delayed ("alert mail: ..."), or empty. */
 };
 void desk_view(const struct desk *d, struct desk_view *ret_view);
-/* Raises the problems of the notifications that this node cannot deliver or has dropped. */
+/* Raises a problem for the notifications that this node cannot deliver or has dropped. */
 void desk_problems(const struct desk *d, const struct problem_sink *to);
-/* Retries the failed deliveries of an alert, or with NULL of all alerts, without further delay. */
+/* Retries the failed deliveries of `alert` without further delay. NULL selects all alerts. */
 void desk_retry(struct desk *d, const char *alert);
-/* How long after a failure the first new try comes; 1 s unless set. */
+/* Sets the delay before the first retry of a failed delivery. The default is 1 s. */
 void desk_retry_after(struct desk *d, span first);

@@ -1,26 +1,26 @@
-/* desk_inside.h - what desk.c and desk_view.c share. */
+/* Internal data structures of the alert queue, shared by desk.c and desk_view.c. */
 #pragma once
 
 #include "alert/deliver.h"
 #include "alert/desk.h"
 #include "alert/order.h"
 
-/* What one alert does, or one address of a mail that was not reached with the others. Found by its name, so
- * that a reload keeps it. */
+/* The delivery state of one alert, or of one mail recipient that is retried separately from the others. The
+ * state is looked up by the alert's name, so that it survives a reload. */
 struct teller {
         struct desk *desk;
         struct teller *next;
         char name[NAME_SIZE];
-        char only[NOTICE_ONLY];    /* the address; "": all that the alert has */
-        struct delivery *delivery; /* NULL: nothing is under way */
+        char only[NOTICE_ONLY];    /* The single recipient, or empty for all recipients of the alert. */
+        struct delivery *delivery; /* The delivery in progress, or NULL. */
         uint64_t batch[DELIVER_BATCH_MAX];
-        size_t count; /* of the batch, which stays the same until it is told */
-        size_t most;  /* of a batch, while the one that is refused is looked for; 0: as many as fit */
-        bool bare;    /* the batch's one is told without its text, which was refused */
-        struct waiting passed; /* exec, mon: what was tried last and failed; others get their turn */
-        span delay;            /* before the next try; zero: the last one went well */
+        size_t count;          /* Number of keys in `batch`. Retries use the same batch. */
+        size_t most;           /* Batch size limit while a rejected notification is being isolated, or 0. */
+        bool bare;             /* The single notification is sent without its text, which was rejected. */
+        struct waiting passed; /* The notification that was tried last; see next_of() in desk.c. */
+        span delay;            /* Current retry delay, or zero if the last attempt succeeded. */
         instant retry;
-        unsigned dropped; /* never told, and not yet said to be */
+        unsigned dropped; /* Notifications dropped since the last successful delivery. */
         instant dropped_at;
         char trouble[DELIVER_REASON];
 };
@@ -35,12 +35,13 @@ struct desk {
         enum desk_role role;
         span retry_first;
         struct teller *teller;
-        uv_timer_t *timer; /* freed when libuv has closed it */
+        uv_timer_t *timer; /* Freed after libuv has closed the handle. */
         uint32_t counter;
-        int64_t newest_us; /* when the last notice from here came */
+        int64_t newest_us; /* Timestamp of the latest notification created on this node. */
 };
 
-/* NULL if the configuration has no such alert. */
+/* Returns the alert with this name, or NULL if the configuration has none. */
 const struct config_alert *desk_find_alert(const struct desk *d, const char *name);
-/* The time until the rate limit allows the next message. `news`: the message is only informational. */
+/* Returns the time until the rate limit allows the next message. `news` means that the message is only
+ * informational. */
 span desk_allowed_in(const struct desk *d, const struct config_alert *a, bool news);

@@ -1,4 +1,5 @@
-/* The state of the alert queue, for the status and for the list of problems. */
+/* Reports the state of the alert queue for the status output and for the list of problems. Runs in
+ * haven-core. */
 #include "alert/desk_inside.h"
 
 #include "base/duration.h"
@@ -37,11 +38,11 @@ static const struct problem_type alert_dropped = {
                 "read the dropped notifications in that node's log and in 'haven events --all'; this warning clears after the next successful delivery, or after 15 minutes",
 };
 
-/* The pending notifications. */
+/* A summary of the pending notifications. */
 struct queue {
         size_t count;
         int64_t oldest_wall_us;
-        unsigned waits[ALERTS_MAX]; /* WAITS_ flags of each alert */
+        unsigned waits[ALERTS_MAX]; /* The WAITS_ flags of each alert. */
 };
 
 static void read_queue(const struct desk *d, struct queue *q)
@@ -62,7 +63,8 @@ static void read_queue(const struct desk *d, struct queue *q)
         }
 }
 
-/* The latest error is out of date once another node has delivered the notifications. */
+/* Returns true if the last delivery failed and notifications are still pending. The error is out of date once
+ * another node has delivered the notifications. */
 static bool is_failing(const struct teller *t)
 {
         const struct board_record *r;
@@ -92,7 +94,7 @@ static void add_trouble(struct desk_view *v, const char *alert, const char *text
                             alert, text);
 }
 
-/* What waits for no other reason than that enough was told. */
+/* Adds a message to the view if the rate limit is delaying the alert's notifications. */
 static void view_limit(const struct desk *d, const struct config_alert *a, bool news, struct desk_view *v)
 {
         span wait = desk_allowed_in(d, a, news);

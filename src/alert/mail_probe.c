@@ -1,4 +1,5 @@
-/* Checks that a mail server accepts the sender and the recipients. The DATA command is never sent. */
+/* The part of haven-alert that checks whether a mail server accepts the sender and the recipients. The DATA
+ * command is never sent. */
 #include "alert/mail_text.h"
 #include "alert/message.h"
 
@@ -15,10 +16,10 @@ struct session {
         CURL *curl;
         curl_socket_t fd;
         instant deadline;
-        char reply[REPLY_MAX]; /* the first line of the latest reply, or why there is no reply */
+        char reply[REPLY_MAX]; /* The first line of the latest reply, or why there is no reply. */
 };
 
-/* Waits if libcurl would have blocked. False: the session has failed. */
+/* Waits for the socket if libcurl would have blocked. Returns false if the session has failed. */
 static bool can_retry(struct session *s, CURLcode r, short events)
 {
         struct pollfd p = {.fd = s->fd, .events = events};
@@ -46,7 +47,7 @@ static bool send_line(struct session *s, const char *line)
         return true;
 }
 
-/* The rest of a long line is discarded. */
+/* Reads one line of a reply. The end of an overlong line is discarded. */
 static bool read_line(struct session *s, char line[static REPLY_MAX])
 {
         size_t used = 0;
@@ -65,7 +66,7 @@ static bool read_line(struct session *s, char line[static REPLY_MAX])
         return true;
 }
 
-/* Whether the server accepts the command. */
+/* Sends an SMTP command and returns true if the server accepts it. */
 static bool command(struct session *s, const char *verb, const char *argument)
 {
         char request[ENVELOPE_TEXT + 16], line[REPLY_MAX];
@@ -80,7 +81,8 @@ static bool command(struct session *s, const char *verb, const char *argument)
         return line[0] == '2';
 }
 
-/* Other addresses depend on SMTP extensions that libcurl negotiates only when it sends a mail. */
+/* Only ASCII addresses are probed. Other addresses depend on SMTP extensions that libcurl negotiates only
+ * when it sends a mail. */
 static bool is_ascii(const char *text)
 {
         for (; *text != '\0'; text++)

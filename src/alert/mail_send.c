@@ -1,4 +1,5 @@
-/* A mail to its server, and what that says to it: whom it takes it for, and whether it would ever take it. */
+/* The part of haven-alert that sends a mail over SMTP. It follows the server's replies to learn which
+ * recipients were accepted and whether a rejection is permanent. */
 #include "alert/mail_text.h"
 #include "alert/message.h"
 
@@ -19,19 +20,19 @@
 #define MISSED_MAX 1000
 #define LEFT_MAX   8192
 
-/* The talk with the server, as libcurl shows it. */
+/* The state of the SMTP session, as observed through libcurl's debug callback. */
 struct talk {
         const char *mail;
         size_t size, sent;
         const json_t *to;
-        int rcpt;                /* the recipient that was named last; -1: none yet */
-        bool naming;             /* the answer to that is to come */
-        bool body;               /* the server has asked for the mail */
-        int code;                /* of the last refusal; 0: nothing was refused */
-        char said[SAID_MAX];     /* with it */
-        bool open_answer;        /* more lines of it are to come */
-        char missed[MISSED_MAX]; /* who is not reached, for people */
-        char left[LEFT_MAX];     /* those of them who may be later, a line each */
+        int rcpt;                /* Index of the recipient in the latest RCPT command, or -1. */
+        bool naming;             /* The reply to that RCPT command is pending. */
+        bool body;               /* The server has asked for the mail body (reply 354). */
+        int code;                /* Code of the latest error reply, or 0 if there is none. */
+        char said[SAID_MAX];     /* Text of the latest error reply. */
+        bool open_answer;        /* The current reply has more lines. */
+        char missed[MISSED_MAX]; /* The rejected recipients and the reasons, for the operator. */
+        char left[LEFT_MAX];     /* The temporarily rejected recipients, one per line. */
 };
 
 static size_t give_mail(char *buffer, size_t size, size_t count, void *user)
@@ -55,7 +56,8 @@ static void hear_refusal(struct talk *t, const char *line, size_t n)
                 t->said[end - 1] = '\0';
 }
 
-/* One line of the server's: three digits, and '-' where more follow. */
+/* Processes one line of a server reply. A line begins with a three-digit code, followed by '-' if more lines
+ * follow. */
 static void hear(struct talk *t, const char *line, size_t n)
 {
         int code = n >= 3 && isdigit((unsigned char)line[0]) ? atoi((char[]){line[0], line[1], line[2], '\0'})
@@ -94,7 +96,7 @@ static int on_talk(CURL *curl, curl_infotype type, char *bytes, size_t n, void *
         if (type == CURLINFO_HEADER_IN)
                 hear(t, bytes, n);
         if (type == CURLINFO_HEADER_OUT && n > 5 && strncasecmp(bytes, "QUIT", 4) != 0)
-                t->code = 0; /* what was refused before has not been the end */
+                t->code = 0; /* The session continues, so the previous error was not fatal. */
         if (type == CURLINFO_HEADER_OUT && n > 5 && strncasecmp(bytes, "RCPT ", 5) == 0) {
                 t->rcpt++;
                 t->naming = true;
@@ -102,8 +104,9 @@ static int on_talk(CURL *curl, curl_infotype type, char *bytes, size_t n, void *
         return 0;
 }
 
-/* The whole name of this machine, which many servers want (RFC 5321 2.3.5); its short one, where it has no
- * other. Asked here, where nobody but this message waits for a resolver that hangs. */
+/* Determines the fully qualified name of this machine, which many servers require (RFC 5321 2.3.5), and falls
+ * back to the short name. The lookup is done in haven-alert so that a hanging resolver delays only this
+ * message. */
 static void own_name(const struct message *m, char name[static 256])
 {
         const struct addrinfo hints = {.ai_flags = AI_CANONNAME, .ai_socktype = SOCK_STREAM};
@@ -123,7 +126,8 @@ static void own_name(const struct message *m, char name[static 256])
                 freeaddrinfo(found);
 }
 
-/* Certificates are looked at where they are promised; to try means to be content with less. */
+/* Configures TLS. Certificates are verified only if TLS is required (`tls = require` or an smtps URL).
+ * Opportunistic TLS accepts any certificate, because it would also accept no encryption. */
 static void set_tls(const struct message *m, const char *url)
 {
         const char *tls = text_of(m, "tls");
@@ -148,7 +152,9 @@ static CURLcode perform(struct message *m, struct talk *t)
         return curl_easy_perform(m->curl);
 }
 
-/* A server may offer a way to log in that it refuses then, as one that has hashes does with CRAM-MD5. */
+/* Sends the mail, and retries with PLAIN and LOGIN authentication if the login is denied. A server may
+ * advertise a mechanism that it then refuses; for example, CRAM-MD5 fails on a server that stores only
+ * password hashes. */
 static CURLcode perform_with_login(struct message *m, struct talk *t)
 {
         static const char *const ways[] = {"AUTH=PLAIN", "AUTH=LOGIN"};
@@ -161,17 +167,19 @@ static CURLcode perform_with_login(struct message *m, struct talk *t)
         memcpy(error, m->error, sizeof(error));
         for (size_t i = 0; i < COUNT(ways) && r == CURLE_LOGIN_DENIED; i++) {
                 curl_easy_setopt(m->curl, CURLOPT_LOGIN_OPTIONS, ways[i]);
-                curl_easy_setopt(m->curl, CURLOPT_SASL_IR, i == 0 ? 1L : 0L); /* PLAIN has but one word */
+                /* Send the single message of PLAIN as the initial response. */
+                curl_easy_setopt(m->curl, CURLOPT_SASL_IR, i == 0 ? 1L : 0L);
                 r = perform(m, t);
         }
         if (r == CURLE_LOGIN_DENIED) {
-                *t = first; /* what it said to the first is why */
+                *t = first; /* Report the error of the first attempt. */
                 memcpy(m->error, error, sizeof(error));
         }
         return r;
 }
 
-/* Its own words where it has said any, else what libcurl knows. */
+/* Prints the result and returns the exit status. An error is described by the server's reply if there is one,
+ * and otherwise by libcurl's message. */
 static int report(const struct message *m, const struct talk *t, CURLcode r)
 {
         char origin[ORIGIN_TEXT];
@@ -200,7 +208,8 @@ int send_mail(struct message *m)
         const json_t *address;
 
         own_name(m, host);
-        snprintf(url, sizeof(url), "%s/%s", text_of(m, "server"), host); /* the path is our name for EHLO */
+        /* Libcurl uses the URL path as the EHLO name. */
+        snprintf(url, sizeof(url), "%s/%s", text_of(m, "server"), host);
         snprintf(from, sizeof(from), "haven@%s", host);
         if (text_of(m, "from")[0])
                 text_copy(from, sizeof(from), text_of(m, "from"));
@@ -222,7 +231,7 @@ int send_mail(struct message *m)
         curl_easy_setopt(m->curl, CURLOPT_MAIL_FROM, mail_envelope(from, sender));
         curl_easy_setopt(m->curl, CURLOPT_MAIL_RCPT, to);
         curl_easy_setopt(m->curl, CURLOPT_MAIL_RCPT_ALLLOWFAILS,
-                         1L); /* one does not keep the others from it */
+                         1L); /* Deliver even if some recipients are rejected. */
         curl_easy_setopt(m->curl, CURLOPT_UPLOAD, m->probe ? 0L : 1L);
         curl_easy_setopt(m->curl, CURLOPT_READFUNCTION, give_mail);
         curl_easy_setopt(m->curl, CURLOPT_READDATA, &t);

@@ -1,3 +1,4 @@
+/* Formats the headers and the body of a mail for haven-alert. */
 #include "alert/mail_text.h"
 
 #include <ctype.h>
@@ -7,9 +8,10 @@
 #include <string.h>
 #include <time.h>
 
-#define WORD_BYTES 45 /* of text in one word of RFC 2047, which is 75 characters at most */
+#define WORD_BYTES 45 /* Bytes of text per RFC 2047 encoded word (at most 75 characters). */
 
-/* A header's value holds no line breaks, whatever it was made of. */
+/* Writes `text` with control characters replaced by spaces, so that a header value never contains a line
+ * break. */
 static void put_plain(FILE *to, const char *text, size_t n)
 {
         for (size_t i = 0; i < n; i++)
@@ -43,7 +45,7 @@ static void put_base64(FILE *to, const char *text, size_t n)
         }
 }
 
-/* RFC 2047: words in base64, a line each, not cut within a character. */
+/* Writes `text` as RFC 2047 encoded words in base64, one per line, without splitting a UTF-8 character. */
 static void put_words(FILE *to, const char *text, size_t left)
 {
         const char *before = "=?UTF-8?B?";
@@ -72,7 +74,8 @@ static void put_subject(FILE *to, const char *text)
         fputs("\r\n", to);
 }
 
-/* What may stand in a name without quotes (RFC 5322 3.2.3), and blanks. */
+/* Returns true if `text` can be a display name without quotes: it has only atom characters (RFC 5322 3.2.3)
+ * and spaces. */
 static bool is_phrase(const char *text, size_t n)
 {
         for (size_t i = 0; i < n; i++)
@@ -92,7 +95,7 @@ static void put_quoted(FILE *to, const char *text, size_t n)
         fputc('"', to);
 }
 
-/* The name before an address, as people write it. */
+/* Writes the display name that precedes an address, encoded or quoted as necessary. */
 static void put_name(FILE *to, const char *name, size_t n)
 {
         if (n >= 2 && name[0] == '"' && name[n - 1] == '"') {
@@ -122,7 +125,7 @@ static void put_address(FILE *to, const char *address)
         put_plain(to, address, strlen(address));
 }
 
-/* One field for all of them (RFC 5322 3.6), a line each. */
+/* Writes a single To header for all recipients (RFC 5322 3.6), with one recipient per line. */
 static void put_recipients(FILE *to, const json_t *addresses)
 {
         const json_t *address;

@@ -1,19 +1,21 @@
-/* mail_text.h - a mail as it goes over the line: RFC 5322, with RFC 2047 for what is not ASCII. Pure. */
+/* Formats a mail according to RFC 5322, with RFC 2047 encoding for non-ASCII headers. Used by haven-alert.
+ * These functions have no side effects. */
 #pragma once
 
 #include <jansson.h>
 #include <stddef.h>
 
 struct mail {
-        const char *from; /* "Night Shift <night@example.org>" or an address alone */
-        const json_t *to; /* such texts */
+        const char *from; /* "Night Shift <night@example.org>", or a bare address. */
+        const json_t *to; /* Array of addresses in the same format as `from`. */
         const char *subject, *body;
         const char *id, *cluster;
 };
 
-/* The caller frees it. */
+/* Returns the complete mail and stores its length in `ret_size`. The caller frees the result. */
 char *mail_text(const struct mail *m, size_t *ret_size);
 
-/* "Night Shift <night@example.org>" -> "<night@example.org>". Returns `to`. */
 #define ENVELOPE_TEXT 300
+/* Converts an address to its SMTP envelope form: "Night Shift <night@example.org>" becomes
+ * "<night@example.org>". Returns `to`. */
 const char *mail_envelope(const char *address, char to[static ENVELOPE_TEXT]);

@@ -1,4 +1,5 @@
-/* message.h - what the files of haven-alert share, and no one else: the message that it has been given. */
+/* Internal header of the haven-alert program: the message that it has to deliver, and shared helper
+ * functions. */
 #pragma once
 
 #include "base/instant.h"
@@ -9,33 +10,36 @@
 
 #define SECRET_MAX 4096
 
-/* Exit statuses: 0, told. */
+/* Exit statuses of haven-alert, besides 0 for a delivered message. */
 enum {
-        TELL_LATER = 1, /* not told now */
-        TELL_REFUSED =
-                3 /* this very message is refused for good: another may be taken. Of a probe: the login is refused */
+        TELL_LATER = 1, /* Not delivered, but a later attempt may succeed. */
+        /* This message was rejected permanently, but others may be accepted. For a probe, the login was
+         * rejected. */
+        TELL_REFUSED = 3
 };
 
 struct message {
         json_t *json;
-        bool probe;                  /* only check that a message could be delivered */
-        instant deadline;            /* by the alert's timeout */
-        char secret[SECRET_MAX + 1]; /* "" none */
+        bool probe;                  /* Only check that a message could be delivered. */
+        instant deadline;            /* When the alert's timeout expires. */
+        char secret[SECRET_MAX + 1]; /* The password or token, or empty if there is none. */
         char *ca;
         size_t ca_size;
         CURL *curl;
         char error[CURL_ERROR_SIZE];
 };
 
-/* A member that is a text; "" where there is none. */
+/* Returns the string member `key` of the message, or "" if there is none. */
 const char *text_of(const struct message *m, const char *key);
-/* Says on one line why it was not told. Returns TELL_LATER. */
+/* Prints the reason for a failed delivery as one line on standard output. Returns TELL_LATER. */
 int fail(const char *what, const char *why);
-/* Scheme and host of a url: all that may be said of one, since the rest can be a secret. Returns `text`. */
 #define ORIGIN_TEXT 300
+/* Writes the scheme and host of `url` to `text` and returns `text`. Messages may show only this part, because
+ * the rest of a URL can contain a secret. */
 const char *origin_of(const char *url, char text[static ORIGIN_TEXT]);
 
-/* mail_send.c */
+/* Sends the mail, or probes the mail server if `m->probe` is set. Returns the exit status. */
 int send_mail(struct message *m);
-/* mail_probe.c: continues on the connection that libcurl has opened. Returns the exit status. */
+/* Checks that the server accepts the sender and the recipients, using the connection that libcurl has already
+ * opened. Returns the exit status. */
 int probe_envelope(const struct message *m, const char *from);

@@ -1,3 +1,4 @@
+/* Encodes, decodes and formats the notifications of haven-core's alert queue. */
 #include "alert/notice.h"
 
 #include "base/bytes.h"
@@ -10,8 +11,8 @@
 #include <string.h>
 #include <time.h>
 
-/* version u8, on u16, wall u64, then alert, kind, subject, text and node as texts; whom only, where that is
- * said */
+/* Record format: version u8, on u16, wall_us u64, then the strings alert, kind, subject, text and node. The
+ * string `only` follows if it is not empty. */
 #define RECORD_VERSION 1
 
 size_t notice_encode(const struct notice *n, uint8_t bytes[static NOTICE_RECORD_MAX])
@@ -29,7 +30,7 @@ size_t notice_encode(const struct notice *n, uint8_t bytes[static NOTICE_RECORD_
         put_text(&w, n->node);
         if (n->only[0] != '\0')
                 put_text(&w, n->only);
-        assert(!w.failed); /* all of them together fit */
+        assert(!w.failed); /* NOTICE_RECORD_MAX is large enough for all fields. */
         return (size_t)(w.at - bytes);
 }
 

@@ -1,5 +1,5 @@
-/* notice.h - one thing to be told to one alert, as it waits on the board, and what messages say of it. Pure.
- */
+/* A notification ("notice") that is addressed to one alert: its encoding in the replicated alert state, and
+ * its formatting in messages. Used by the alert queue in haven-core. These functions have no side effects. */
 #pragma once
 
 #include "config/config.h"
@@ -13,34 +13,38 @@
 #define NOTICE_ONLY 128
 
 struct notice {
-        char alert[NAME_SIZE]; /* the alert's name */
-        unsigned on;           /* one bit of enum alert_on */
-        char kind[24];         /* the event's kind (view.h), or "watch" */
+        char alert[NAME_SIZE]; /* Name of the alert. */
+        unsigned on;           /* One bit of enum alert_on. */
+        char kind[24];         /* The event type (view.h), or "watch". */
         char subject[WATCHED_NAME];
         char text[NOTICE_TEXT];
-        char node[NAME_SIZE];   /* which saw it */
-        int64_t wall_us;        /* when, UTC */
-        char only[NOTICE_ONLY]; /* the one address of a mail that has not been reached yet; "": all */
+        char node[NAME_SIZE];   /* The node that reported the event. */
+        int64_t wall_us;        /* Time of the event, in microseconds since 1970. */
+        char only[NOTICE_ONLY]; /* The single mail recipient to retry, or empty for all recipients. */
 };
 
 #define NOTICE_RECORD_MAX 780
+/* Encodes the notification as a record and returns the record's length. */
 size_t notice_encode(const struct notice *n, uint8_t bytes[static NOTICE_RECORD_MAX]);
-/* 0 or -EBADMSG. */
+/* Returns 0, or -EBADMSG if the record is invalid. */
 int notice_decode(const uint8_t *bytes, size_t size, struct notice *ret_notice);
 
-/* "2026-11-21T12:00:05Z". Returns `text`. */
 #define NOTICE_TIME 24
+/* Formats a time as "2026-11-21T12:00:05Z". Returns `text`. */
 const char *notice_time(int64_t wall_us, char text[static NOTICE_TIME]);
 
-/* What stands behind "Subject:", and the body, a paragraph each. The caller frees both. */
+/* Return the subject line and the body of a mail. The body has one paragraph per notification. The caller
+ * frees each result. */
 char *notices_subject(const char *cluster, const struct notice *n, size_t count);
 char *notices_body(const char *cluster, const struct notice *n, size_t count);
-/* A JSON string, whatever the bytes: one wrong letter does not cost the message. */
+/* Returns `text` as a JSON string. Invalid UTF-8 is replaced, so that one bad byte does not cause the loss of
+ * the whole message. */
 json_t *notice_json_text(const char *text);
-/* What is posted to a webhook. `id`: of the message, the same when it is tried again. */
+/* Returns the JSON body for a webhook. `id` is the message ID, which stays the same across retries. */
 json_t *notices_json(const char *cluster, const char *id, const struct notice *n, size_t count);
 
-/* Of something watched, its parts: "" where the subject is a node or a group. */
+/* The parts of a subject of the form WATCH:SERVICE@HOST. All are empty if the subject is a node or a
+ * group. */
 struct notice_parts {
         char watch[NAME_SIZE];
         char service[NAME_SIZE];

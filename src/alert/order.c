@@ -1,3 +1,4 @@
+/* Ranks the pending notifications for haven-core's alert queue. */
 #include "alert/order.h"
 
 #include "base/text.h"

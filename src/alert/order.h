@@ -1,25 +1,28 @@
-/* order.h - what is told before what, when more waits than may be told. Pure. */
+/* The order in which the alert queue delivers and drops notifications. These functions have no side
+ * effects. */
 #pragma once
 
 #include "alert/notice.h"
 
-/* A notice in the line of its alert. */
+/* The sort key of a pending notification. */
 struct waiting {
         uint64_t key;
         int64_t wall_us;
         bool news;
-        uint32_t about; /* text_id() of the subject */
+        uint32_t about; /* text_id() of the subject. */
 };
 
 struct waiting waiting_of(uint64_t key, const struct notice *n);
-/* Failures before news, each the oldest first. News about something that has failed since are told before
- * that: the last word of one thing is how it is. */
+/* Sorts failures before informational notifications, and each class by age, the oldest first. An
+ * informational notification is sorted like a failure if its subject has failed since, so that the last
+ * message about a subject shows its current state. */
 void waiting_sort(struct waiting *list, size_t count);
 int waiting_compare(const void *a, const void *b);
-/* When the oldest of them came. */
+/* Returns the timestamp of the oldest entry. `count` must be at least 1. */
 int64_t waiting_oldest(const struct waiting *list, size_t count);
 
-/* That something is well, has moved or is taken care of: nobody has to get up for it. */
+/* Returns true if the notification is only informational ("news") and needs no action: something has
+ * recovered, moved, or been acknowledged or resolved. */
 bool notice_is_news(const struct notice *n);
-/* Of two, what is dropped first when there is no room. */
+/* Returns true if `n` should be dropped before `than` when the queue is full. */
 bool notice_matters_less(const struct notice *n, const struct notice *than);

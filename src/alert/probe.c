@@ -1,3 +1,5 @@
+/* Periodically runs haven-alert in probe mode for each alert, and reports a problem if this node could not
+ * deliver it. Runs in haven-core. */
 #include "alert/probe.h"
 
 #include "alert/deliver.h"
@@ -7,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* The interval and the longest probe together are less than a minute. */
+/* The interval plus the longest possible probe is less than a minute. */
 #define INTERVAL span_s(35)
 /* A probe that has failed after this long needs no second probe for confirmation. */
 #define SLOW_FAILURE span_s(8)
@@ -24,8 +26,8 @@ static const struct problem_type alert_not_ready = {
 
 struct probe {
         struct alert_probes *probes;
-        char name[NAME_SIZE];     /* of the alert; "": the slot is free */
-        struct delivery *running; /* NULL: no probe runs */
+        char name[NAME_SIZE];     /* Name of the alert, or empty if the slot is free. */
+        struct delivery *running; /* The probe in progress, or NULL. */
         struct readiness check;
 };
 

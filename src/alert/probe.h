@@ -1,4 +1,5 @@
-/* probe.h - readiness checks of alert delivery. Every node runs them, because any node can become the leader. */
+/* Readiness checks of alert delivery, run by haven-core. Every node runs them, because any node can become
+ * the leader. */
 #pragma once
 
 #include "config/config.h"
@@ -11,10 +12,10 @@ struct alert_probes;
 /* Called when the check of an alert passes after it has failed. */
 typedef void alert_recovered_fn(void *user, const char *alert);
 
-/* `program` is the absolute path of haven-alert. NULL: out of memory. */
+/* Creates the set of probes. `program` is the absolute path of haven-alert. Returns NULL if out of memory. */
 struct alert_probes *alert_probes_new(uv_loop_t *loop, const char *program, alert_recovered_fn *on_recovered,
                                       void *user);
-/* Kills the running probes. The loop must run once more. */
+/* Kills the running probes and frees `probes`. The event loop must run once more. */
 void alert_probes_free(struct alert_probes *probes);
 /* Starts the probes that are due, and raises the problems of this node's alerts. */
 void alert_probes_problems(struct alert_probes *probes, const struct config *config,

@@ -1,3 +1,4 @@
+/* The sliding-window rate limit of haven-core's alert queue, and its record in the replicated alert state. */
 #include "alert/sent.h"
 
 #include "base/bytes.h"
@@ -6,7 +7,7 @@
 #include <errno.h>
 #include <string.h>
 
-/* version u8, count u8, then for each moment: wall u64, messages u16 */
+/* Record format: version u8, count u8, then for each entry: wall_us u64, messages u16. */
 #define RECORD_VERSION 1
 
 size_t sent_encode(const struct sent *s, uint8_t bytes[static SENT_RECORD_MAX])
@@ -52,8 +53,9 @@ static void drop(struct sent *s, size_t i)
         s->count--;
 }
 
-/* Two neighbours become the later one, so that the limit waits a little longer, never less: those of which
- * the fewest messages go the shortest way. */
+/* Merges two adjacent entries into the later one, so that the rate limit can only become stricter. Chooses
+ * the pair with the smallest error, which is the number of messages moved times the time between the
+ * entries. */
 static void join_two(struct sent *s)
 {
         int64_t least = INT64_MAX;

@@ -1,6 +1,9 @@
-/* sent.h - when the messages of an alert went, for its limit (`most`). It lies on the board, so that whoever
- * tells next counts on. In UTC: of two machines nothing else is common; what a clock that was set back shows
- * to lie ahead does not count. Pure. */
+/* The delivery history of an alert, which is used to enforce its rate limit (setting `most`). These functions
+ * have no side effects.
+ *
+ * The history is stored in the replicated alert state, so that the next leader continues the count. It uses
+ * wall-clock time, because that is the only clock that two machines share. Entries that lie in the future
+ * because the clock was set back are ignored. */
 #pragma once
 
 #include "base/instant.h"
@@ -15,15 +18,17 @@ struct sent {
         struct {
                 int64_t wall_us;
                 uint16_t messages;
-        } moment[SENT_MOMENTS]; /* the oldest first; neighbours share the later one's when there are more */
+                /* Oldest first. When the array is full, two adjacent entries are merged into the later one. */
+        } moment[SENT_MOMENTS];
 };
 
 #define SENT_RECORD_MAX (2 + SENT_MOMENTS * 10)
 size_t sent_encode(const struct sent *s, uint8_t bytes[static SENT_RECORD_MAX]);
-/* 0 or -EBADMSG. */
+/* Returns 0, or -EBADMSG if the record is invalid. */
 int sent_decode(const uint8_t *bytes, size_t n, struct sent *ret_sent);
 
-/* One has gone now; what is older than `window` is forgotten. */
+/* Records a message that was sent at `wall_us`, and discards the entries that are older than `window`. */
 void sent_add(struct sent *s, int64_t wall_us, span window);
-/* How long until the next may go, with `most` in `window`: zero, at once. */
+/* Returns the time until the next message may be sent, under a limit of `most` messages per `window`. Zero
+ * means immediately. */
 span sent_wait(const struct sent *s, int most, span window, int64_t wall_us);

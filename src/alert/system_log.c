@@ -1,3 +1,4 @@
+/* Sends the log entries of haven-alert directly to the socket of the journal or of syslog. */
 #include "alert/system_log.h"
 
 #include "base/text.h"
@@ -16,7 +17,8 @@
 #define JOURNAL "/run/systemd/journal/socket"
 #define SYSLOG  "/dev/log"
 
-/* If `bytes` is NULL, only checks that the socket has a receiver. */
+/* Sends a datagram to the socket at `path`. If `bytes` is NULL, only checks that the socket has a
+ * receiver. */
 static int send_to(const char *path, const char *bytes, size_t n)
 {
         struct sockaddr_un to = {.sun_family = AF_UNIX};
@@ -33,7 +35,8 @@ static int send_to(const char *path, const char *bytes, size_t n)
         return r;
 }
 
-/* A value holds no line break, whatever it was made of: what follows would be a field of its own. */
+/* Writes one journal field. Control characters become spaces, because a line break in the value would begin
+ * another field. */
 static void put_field(FILE *to, const char *name, const char *value)
 {
         fprintf(to, "%s=", name);
@@ -64,7 +67,7 @@ static int log_journal(const char *program, int priority, const char *text, cons
         return r;
 }
 
-/* As glibc writes it: RFC 3164 without the host's name. */
+/* Sends a syslog message in the format that glibc uses: RFC 3164 without the host name. */
 static int log_syslog(const char *program, int priority, const char *text)
 {
         char line[1024], when[32];

@@ -1,11 +1,12 @@
-/* system_log.h - an entry in the system's log, which has been taken when this says so: by the journal, with
- * fields to search for (its native protocol, https://systemd.io/JOURNAL_NATIVE_PROTOCOL), or else by syslog.
+/* Writes an entry to the system log and reports whether it was accepted. Used by haven-alert.
  *
- * Not by sd_journal_send(3) or syslog(3): where nobody listens they say nothing of it. */
+ * The entry goes to the systemd journal with searchable fields (https://systemd.io/JOURNAL_NATIVE_PROTOCOL),
+ * or to syslog if that fails. sd_journal_send(3) and syslog(3) are not used, because they report no error
+ * when no log daemon is listening. */
 #pragma once
 
-/* For a program called `program`. `priority` as in syslog(3). `fields`: NAME, value, NAME, value... NULL, for
- * the journal alone. 0 or a negative errno. */
+/* Logs `text` under the identifier `program`, with a syslog(3) `priority`. `fields` is a NULL-terminated list
+ * of alternating names and values, which only the journal receives. Returns 0 or a negative errno. */
 int system_log(const char *program, int priority, const char *text, const char *const *fields);
-/* Checks that the journal or syslog listens, and writes nothing. 0 or a negative errno. */
+/* Checks that the journal or syslog is listening, without writing anything. Returns 0 or a negative errno. */
 int system_log_probe(void);
