@@ -1,3 +1,5 @@
+/* The server side of the control socket: accepts clients, checks their permissions, and dispatches their
+ * requests to the hooks. */
 #include "api/api.h"
 
 #include "api/api_client.h"
@@ -17,21 +19,22 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#define TICK_MS 1000 /* between the views of a watcher when nothing happens */
-#define SOON_MS 50   /* from an event to the watchers' view: a burst of events makes one view */
+#define TICK_MS 1000 /* Interval between the views sent to a `watch` client when nothing changes. */
+/* Delay from an event to the next view, so that a burst of events produces only one view. */
+#define SOON_MS 50
 
 struct api {
         uv_pipe_t server;
-        uv_timer_t tick; /* runs while there are clients */
+        uv_timer_t tick; /* Runs while there are clients. */
         uv_timer_t soon;
-        int handles; /* not yet closed; the last one frees */
+        int handles; /* Number of libuv handles not yet closed. Closing the last one frees the api. */
         struct api_hooks hooks;
         void *user;
         struct journal *journal;
         char path[sizeof(((struct sockaddr_un *)NULL)->sun_path)];
-        struct client *client[API_CLIENTS_MAX]; /* NULL: free */
+        struct client *client[API_CLIENTS_MAX]; /* NULL marks a free slot. */
         int client_count;
-        struct view view; /* room to be filled; too large for the stack */
+        struct view view; /* Scratch space; a view is too large for the stack. */
         char text[API_TEXT_SIZE];
 };
 
@@ -51,7 +54,8 @@ static json_t *wrapped(const char *key, json_t *value)
         return json;
 }
 
-/* Leaves the unused groups and the problems untouched, so that they occupy no memory. */
+/* Zeroes the view. Leaves the unused groups and the problems untouched, so that they occupy no physical
+ * memory. */
 static void clear_view(struct view *v)
 {
         size_t used = offsetof(struct view, group) + (size_t)v->group_count * sizeof(v->group[0]);
@@ -68,8 +72,8 @@ static json_t *present_view(struct api *api)
         return view_to_json(&api->view);
 }
 
-/* Gives the present view to all who watch. A watcher that has not fetched the last one gets none: it wants
- * the newest, not all. */
+/* Sends the current view to all `watch` clients. A client that has not read the previous view is skipped,
+ * because it needs only the latest state. */
 static void show_watchers(struct api *api)
 {
         char *text = NULL;
@@ -86,7 +90,7 @@ static void show_watchers(struct api *api)
                         assert(text);
                         json_decref(json);
                         n = strlen(text);
-                        text[n++] = '\n'; /* in place of the end: sent by length */
+                        text[n++] = '\n'; /* Overwrites the NUL; the text is sent by length. */
                 }
                 client_send_bytes(c, text, n);
         }
@@ -113,7 +117,7 @@ static void send_event(void *user, const struct view_event *e)
         client_send(user, wrapped("event", view_event_to_json(e)));
 }
 
-/* An order, or a question to others: answered later. */
+/* Creates the pending reply for a request that is answered later: a command, or a query to other nodes. */
 static struct api_reply *owe(struct client *c)
 {
         c->reply = calloc(1, sizeof(*c->reply));
@@ -253,7 +257,7 @@ void api_answer(struct api *api, struct client *c, const char *line, size_t n)
         }
 }
 
-/* Who waits for it; NULL: the client has gone. */
+/* Frees `reply`, and returns the client that was waiting for it, or NULL if that client has disconnected. */
 static struct client *pay(struct api_reply *reply)
 {
         struct client *c = reply->client;
@@ -266,7 +270,7 @@ static struct client *pay(struct api_reply *reply)
         return c;
 }
 
-/* Takes over the reference to `response`. */
+/* Sends `response`, and continues with the client's next request. Takes over the reference to `response`. */
 static void respond(struct api_reply *reply, json_t *response)
 {
         struct client *c = pay(reply);
@@ -357,7 +361,7 @@ void api_forget(struct api *api, struct client *c)
                         api->client[i] = NULL;
         api->client_count--;
         if (api->client_count == 0)
-                uv_timer_stop(&api->tick); /* an idle core sleeps */
+                uv_timer_stop(&api->tick); /* Let an idle haven-core sleep. */
 }
 
 static void on_excess_closed(uv_handle_t *handle)
@@ -365,7 +369,8 @@ static void on_excess_closed(uv_handle_t *handle)
         free(handle);
 }
 
-/* Takes the connection off the queue, so that its owner learns why instead of waiting. */
+/* Accepts a connection beyond the client limit and sends an error, so that the client learns the reason
+ * instead of waiting. */
 static void turn_away(uv_stream_t *server)
 {
         static char text[] =
@@ -382,7 +387,8 @@ static void turn_away(uv_stream_t *server)
         uv_close((uv_handle_t *)pipe, on_excess_closed);
 }
 
-/* Of the places at a socket by which people order, those who only look get half. */
+/* Returns true if the read-only clients are within their limit. On a socket that accepts commands they may
+ * use only half of the slots, so that they cannot lock operators out. */
 static bool has_place(const struct api *api)
 {
         int looking = 0;
@@ -392,6 +398,7 @@ static bool has_place(const struct api *api)
         return api->hooks.looks_only || looking <= API_CLIENTS_MAX / 2;
 }
 
+/* Determines the permissions of a new client, and refuses the client if necessary. */
 static void judge(struct api *api, struct client *c)
 {
         uv_os_fd_t fd;
@@ -416,7 +423,7 @@ static void on_connection(uv_stream_t *server, int status)
         int slot = 0;
 
         if (status < 0)
-                return; /* out of descriptors: libuv has closed the connection */
+                return; /* Out of file descriptors; libuv has closed the connection. */
         while (slot < API_CLIENTS_MAX && api->client[slot])
                 slot++;
         if (slot == API_CLIENTS_MAX) {
@@ -440,7 +447,7 @@ static void on_handle_closed(uv_handle_t *handle)
                 free(api);
 }
 
-/* Whether some process still listens there. */
+/* Returns true if a process is listening on the socket `path`. */
 static bool somebody_listens(const char *path)
 {
         struct sockaddr_un address = {.sun_family = AF_UNIX};
@@ -450,7 +457,7 @@ static bool somebody_listens(const char *path)
                 return false;
         text_copy(address.sun_path, sizeof(address.sun_path), path);
         int r = connect(fd, (struct sockaddr *)&address, sizeof(address));
-        bool listens = r == 0 || errno == EAGAIN; /* EAGAIN: its queue is full */
+        bool listens = r == 0 || errno == EAGAIN; /* EAGAIN means that the listen queue is full. */
         close(fd);
         return listens;
 }
@@ -465,7 +472,8 @@ static int listen_on(struct api *api, const char *path)
                 return -ENAMETOOLONG;
         }
         if (somebody_listens(path)) {
-                api->path[0] = '\0'; /* not ours to remove */
+                /* The socket belongs to another process, so api_free() must not remove it. */
+                api->path[0] = '\0';
                 return -EADDRINUSE;
         }
         if (lstat(path, &st) == 0 && S_ISSOCK(st.st_mode))
@@ -475,7 +483,7 @@ static int listen_on(struct api *api, const char *path)
                 api->path[0] = '\0';
                 return error;
         }
-        /* before listen(): until then nobody can connect, whatever the umask made of it */
+        /* Set the mode before listen(). Until then nobody can connect, whatever mode the umask produced. */
         if (chmod(path, 0660) == -1)
                 return -errno;
         return uv_listen((uv_stream_t *)&api->server, API_CLIENTS_MAX, on_connection);
@@ -495,7 +503,7 @@ int api_new(uv_loop_t *loop, const char *path, const struct api_hooks *hooks, vo
         uv_timer_init(loop, &api->soon);
         api->handles = 3;
         api->server.data = api->tick.data = api->soon.data = api;
-        /* libuv writes with write(2): a client that has left must not kill the core */
+        /* libuv writes with write(2), so a client that has disconnected would otherwise kill the process. */
         signal(SIGPIPE, SIG_IGN);
         int error = listen_on(api, path);
         if (error) {

@@ -1,26 +1,31 @@
-/* api.h - the control socket: how haven(8), scripts and the dashboard ask and order.
+/* The control socket, over which haven(8), scripts and the dashboard send queries and commands. The server
+ * runs in the event loop of haven-core or of the witness.
  *
- * A stream socket on which each line is one JSON object. A request (request.h) is answered by
+ * The socket is a stream socket on which each line is one JSON object. The responses to requests (request.h)
+ * are:
  *
- *     {"ok": true, "view": {...}}             status
- *     {"ok": true, "checks": {...}}           checks
- *     {"ok": true, "text": "..."}             explain, and every order that was carried out
- *     {"ok": false, "error": "..."}           why not, and what to do; with a "code" (error.h)
- *     {"ok": true, "lvs": {...}}              lvs
- *     {"ok": true, "cases": [...]}            foresee
- *     {"ok": true, "database": {...}}         database
- *     {"event": {...}} ... {"ok": true}       events; with "follow" they go on instead of ending; with "all"
- *                                             each has the "node" that wrote it, and the end names those
- *                                             that are "silent"
- *     {"view": {...}} ...                     watch: at once, after each event and change, and every second
+ *     {"ok": true, "view": {...}}         status
+ *     {"ok": true, "checks": {...}}       checks
+ *     {"ok": true, "text": "..."}         explain, and every command that succeeded
+ *     {"ok": false, "error": "..."}       the reason and the remedy, with a "code" (error.h)
+ *     {"ok": true, "lvs": {...}}          lvs
+ *     {"ok": true, "cases": [...]}        foresee
+ *     {"ok": true, "database": {...}}     database
+ *     {"event": {...}} ... {"ok": true}   events. With "follow", the stream does not end. With "all",
+ *                                         each event names its "node", and the last line lists the
+ *                                         nodes that did not respond as "silent".
+ *     {"view": {...}} ...                 watch: immediately, after each change, and every second
  *
- * What says "ok" ends with "version": the release that runs, while another may be installed already. `status`
- * also has "api": the version of this language (haven-socket(7)).
- * Requests of one client are answered in order; it may send the next before the answer, and then waits in
- * send(2) for those ahead. A client cannot harm the core: requests, clients and unread answers are bounded, and
- * nothing here waits.
+ * Every response that has "ok" ends with "version", the release that is running; a different release may
+ * already be installed. The response to `status` also has "api", the version of this protocol
+ * (haven-socket(7)).
  *
- * Without the hook `right`, who can open the socket (root and its group, mode 0660) may order anything. */
+ * The requests of one client are answered in order. A client may send further requests before it has a
+ * response, and blocks in send(2) once the buffers are full. A client cannot harm haven-core: the request
+ * size, the number of clients and the amount of unread output are limited, and this module never blocks.
+ *
+ * If the hook `right` is not set, anyone who can open the socket (root and its group, mode 0660) may send any
+ * command. */
 #pragma once
 
 #include "api/journal.h"
@@ -31,70 +36,83 @@
 #include <jansson.h>
 #include <uv.h>
 
-#define API_VERSION 1 /* goes up when a member is renamed or means something else */
+#define API_VERSION 1 /* Incremented when a member is renamed or changes its meaning. */
 
-#define API_REQUEST_SIZE_MAX (64 * 1024)       /* one line; so much is taken in ahead of an answer */
-#define API_CLIENTS_MAX      32                /* at once; more are told so and closed */
-#define API_UNREAD_MAX       (4 * 1024 * 1024) /* answers a client has not fetched, when it asks for more */
-#define API_PATIENCE         span_s(30) /* a client that neither asks nor fetches for so long is dropped */
-#define API_TEXT_SIZE        16384      /* of an explanation */
+/* Maximum length of a request line, and size of a client's input buffer. */
+#define API_REQUEST_SIZE_MAX (64 * 1024)
+#define API_CLIENTS_MAX      32 /* Simultaneous clients. Further clients get an error and are disconnected. */
+/* Bytes of unread responses above which a client is disconnected. */
+#define API_UNREAD_MAX (4 * 1024 * 1024)
+/* Timeout for a client that neither sends requests nor reads responses. */
+#define API_PATIENCE  span_s(30)
+#define API_TEXT_SIZE 16384 /* Buffer size for an explanation. */
 
 struct api;
 struct api_reply;
 
+/* The permission level of a client. */
 enum api_right {
         API_MAY_NOTHING,
         API_MAY_LOOK,
-        API_MAY_MOVE, /* what request_is_daily(), naming who wants it, wherever it is connected */
+        /* May send the commands accepted by request_is_daily(), even on a read-only socket, but must name the
+         * user in `who`. */
+        API_MAY_MOVE,
         API_MAY_ORDER,
 };
 
 struct api_hooks {
-        /* Fills it with the present state; it comes zeroed. */
+        /* Fills `ret_view` with the current state. The caller has zeroed the view. */
         void (*view)(void *user, struct view *ret_view);
-        /* Why the group is where it is. 0, or a negative errno: then the text says why not. */
+        /* Explains the placement of `group` in `text`. Returns 0, or a negative errno with the error message
+         * in `text`. */
         int (*explain)(void *user, const char *group, char *text, size_t size);
-        /* An order, well-formed but not yet judged: its names may be unknown. Starts carrying it out and
-         * answers with api_reply_send(), during the call or later, exactly once.
-         */
+        /* Starts to execute a command. The command is well-formed, but the names in it have not been
+         * validated. The hook must respond exactly once, with api_reply_send() or one of its variants, either
+         * during the call or later. */
         void (*command)(void *user, const struct request *c, struct api_reply *reply);
-        /* All that is watched: the answer to `checks`, a new reference. */
+        /* Returns a new reference to the response to `checks`, which lists everything that is monitored. */
         json_t *(*checks)(void *user);
-        /* What the directors of this node have in their tables: a new reference. NULL: it has none. */
+        /* Returns a new reference to the tables of this node's directors. The hook is NULL if the node has no
+         * director. */
         json_t *(*lvs)(void *user);
-        /* What would happen if: cases, a new reference. 0, or a negative errno: then the text says why not. */
+        /* Simulates failures, and stores a new reference to the resulting cases in `ret_cases`. Returns 0, or
+         * a negative errno with the error message in `text`. */
         int (*foresee)(void *user, const struct request *r, char *text, size_t size, json_t **ret_cases);
-        /* The last `count` events of all nodes: answers with api_reply_events(), or api_reply_send() why not.
-         */
+        /* Collects the last `count` events of all nodes. Responds with api_reply_events(), or with
+         * api_reply_send() on error. */
         void (*gather)(void *user, int count, struct api_reply *reply);
-        /* Of a daemon that is no node: the answer to `status`, a new reference, under `report_name`. It
-         * answers nothing else, and the other hooks are NULL. NULL: a node. */
+        /* Set only by a daemon that is not a cluster node. Returns a new reference to the response to
+         * `status`, which is sent as the member `report_name`. Such a daemon supports no other request, and
+         * its other hooks are NULL. */
         json_t *(*report)(void *user);
         const char *report_name;
-        /* What who has connected may do. NULL: everything. */
+        /* Returns the permissions of a client that has connected. If the hook is NULL, every client may do
+         * everything. */
         enum api_right (*right)(void *user, const struct peer *who);
-        /* Nobody orders here, whoever it is. */
+        /* The socket is read-only: commands are refused even from clients with API_MAY_ORDER. */
         bool looks_only;
-        /* Before `command`: who gives the order. May be NULL. */
+        /* Called before `command` to report which client sent the command. May be NULL. */
         void (*ordered)(void *user, const struct request *c, const struct peer *by);
 };
 
-/* Listens on `path`, replacing a socket on which nobody listens any more. `hooks` is copied; `journal` must
- * outlive the api and may be NULL. Makes the process ignore SIGPIPE. 0, or a negative errno (-EADDRINUSE:
- * another core listens there). */
+/* Listens on `path`, replacing a stale socket. `hooks` is copied. `journal` may be NULL, and must otherwise
+ * outlive the api. Makes the process ignore SIGPIPE. Returns 0 or a negative errno; -EADDRINUSE means that
+ * another process listens on `path`. */
 int api_new(uv_loop_t *loop, const char *path, const struct api_hooks *hooks, void *user,
             struct journal *journal, struct api **ret_api);
-/* Lets everybody connect, for the hook `right` to judge, or root and its group alone (as it is at first). */
+/* If `all` is true, lets every user connect and leaves access control to the hook `right`. Otherwise only
+ * root and its group can connect, which is the initial setting. */
 void api_open_to_all(struct api *api, bool all);
-/* Closes everything and removes the socket; the loop must turn once more. Replies still owed may be sent
- * later and lead nowhere. */
+/* Closes all connections and removes the socket. The event loop must run once more to free the memory.
+ * Pending replies may still be sent afterwards, and are discarded. */
 void api_free(struct api *api);
 
-/* Answers an order and frees `reply`. `error`: 0 done, or a negative errno, with the reason and what to do in
- * `text`. The client may have gone meanwhile. */
+/* Responds to a command and frees `reply`. `error` is 0 for success, or a negative errno with the reason and
+ * the remedy in `text`. It is safe to call this function after the client has disconnected. */
 void api_reply_send(struct api_reply *reply, int error, const char *text);
 
-/* Before api_reply_send(): the requested state is already in effect. A successful response gets "changed": false. */
+/* Marks the requested state as already in effect, so that a successful response gets "changed": false. Call
+ * it before api_reply_send(). */
 void api_reply_unchanged(struct api_reply *reply);
 
 /* Refuses a command with a more specific code than its errno would give, and frees `reply`. */
@@ -103,13 +121,15 @@ void api_reply_refuse(struct api_reply *reply, enum api_error code, const char *
 /* Answers a command with `value` as the member `key`, and frees `reply`. Takes over the reference. */
 void api_reply_object(struct api_reply *reply, const char *key, json_t *value);
 
-/* The same for events: lists of them, the oldest first, and of the names of nodes that have not answered.
- * Takes over both references. */
+/* Responds to a request for the events of all nodes, and frees `reply`. `events` is an array of events,
+ * oldest first. `silent` is an array of the names of nodes that did not respond. Takes over both
+ * references. */
 void api_reply_events(struct api_reply *reply, json_t *events, json_t *silent);
 
-/* Passes an event, which is in the journal already, to those who follow. */
+/* Sends an event to the clients that follow events. The event must already be in the journal. */
 void api_event(struct api *api, const struct view_event *e);
 
-/* Whether somebody watches the view; if so, api_changed() shows it anew, soon. */
+/* Returns true if any client has subscribed to the view with `watch`. */
 bool api_is_watched(const struct api *api);
+/* Schedules an update of the view for the clients that have subscribed to it. */
 void api_changed(struct api *api);

@@ -1,3 +1,4 @@
+/* Reads request lines from one client of the control socket and writes the responses, without blocking. */
 #include "api/api_client.h"
 
 #include "api/view_json.h"
@@ -7,9 +8,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define INPUT_ROOM_FIRST 1024 /* nearly every request fits */
+/* Initial size of the input buffer, which is enough for nearly every request. */
+#define INPUT_ROOM_FIRST 1024
 
-/* Bytes on their way to a client. */
+/* Output that is queued for a client. */
 struct parcel {
         uv_write_t request;
         size_t n;
@@ -41,7 +43,7 @@ static bool client_fetched_all(const struct client *c)
         return uv_stream_get_write_queue_size((const uv_stream_t *)&c->pipe) == 0;
 }
 
-/* Lets go of a client that wants nothing more and has everything. */
+/* Closes the connection if the client has finished sending and all of its responses have been written. */
 static void client_end(struct client *c)
 {
         if (c->ended && !c->reply && client_fetched_all(c))
@@ -68,14 +70,14 @@ static void on_written(uv_write_t *request, int status)
         client_end(c);
 }
 
-/* As much as the socket takes at once: most answers are read by who waits for them, and need no other turn of
- * the loop. */
+/* Writes as much as the socket accepts immediately, and returns the number of bytes. Most clients are already
+ * waiting for the response, so this usually saves an event loop iteration. */
 static size_t send_now(struct client *c, const char *bytes, size_t n)
 {
         uv_buf_t buffer = uv_buf_init((char *)bytes, (unsigned)n);
         int sent = client_fetched_all(c) ? uv_try_write((uv_stream_t *)&c->pipe, &buffer, 1) : 0;
 
-        return sent > 0 ? (size_t)sent : 0; /* what is wrong with it, the ordinary way finds out */
+        return sent > 0 ? (size_t)sent : 0; /* The caller's uv_write() detects any error. */
 }
 
 void client_send_bytes(struct client *c, const char *bytes, size_t n)
@@ -87,7 +89,7 @@ void client_send_bytes(struct client *c, const char *bytes, size_t n)
         n -= sent;
         if (n == 0)
                 return;
-        /* one answer alone may be larger, as a table of 10 000 servers is */
+        /* A single response may exceed the limit, for example a table of 10 000 servers. */
         size_t unread = uv_stream_get_write_queue_size((uv_stream_t *)&c->pipe);
         if (unread > 0 && unread + n > API_UNREAD_MAX) {
                 log_warning(
@@ -115,7 +117,7 @@ void client_send(struct client *c, json_t *json)
 
         assert(text);
         size_t n = strlen(text);
-        text[n] = '\n'; /* in place of the end: the line is sent by length */
+        text[n] = '\n'; /* Overwrites the NUL; the line is sent by length. */
         client_send_bytes(c, text, n + 1);
         free(text);
         json_decref(json);
@@ -140,7 +142,8 @@ void client_work(struct client *c)
         size_t done = 0;
 
         if (c->working)
-                return; /* the order was carried out at once: the loop below goes on */
+                /* Recursive call after a command completed immediately. The outer call continues its loop. */
+                return;
         c->working = true;
         while (!c->closing && !c->reply && done < c->input_used) {
                 const char *line = c->input + done;
@@ -149,7 +152,8 @@ void client_work(struct client *c)
 
                 if (!newline && !c->ended)
                         break;
-                /* the last line may lack its newline: half a JSON object is none, so nothing is misread */
+                /* The last line may lack its newline. A truncated JSON object does not parse, so it cannot be
+                 * misinterpreted. */
                 size_t n = newline ? (size_t)(newline - line) : left;
                 done += newline ? n + 1 : n;
                 api_answer(c->api, c, line, n);
@@ -199,7 +203,9 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buffer)
                 return;
         }
         if (n < 0 && n != UV_ENOBUFS) {
-                client_drop(c); /* a follower that has gone would be noticed at the next event only */
+                /* This includes EOF from a subscriber, which would otherwise be noticed only at the next
+                 * event. */
+                client_drop(c);
                 return;
         }
         if (n > 0) {
@@ -209,7 +215,8 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buffer)
         }
         if (c->closing || c->input_used < API_REQUEST_SIZE_MAX)
                 return;
-        if (memchr(c->input, '\n', c->input_used)) { /* they wait for the answer to the one before */
+        /* The buffered requests are waiting for the response to an earlier one. */
+        if (memchr(c->input, '\n', c->input_used)) {
                 c->stopped = true;
                 uv_read_stop(stream);
         } else {

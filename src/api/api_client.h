@@ -1,4 +1,4 @@
-/* api_client.h - one client of the control socket: its lines in, its lines out, its limits. */
+/* One connection to the control socket: input buffering, output and per-client limits. Private to src/api. */
 #pragma once
 
 #include "api/api.h"
@@ -12,42 +12,45 @@ struct client {
         struct peer peer;
         enum api_right right;
         uv_pipe_t pipe;
-        char *input; /* what has come and is not yet worked off */
+        char *input; /* Received bytes that have not been processed yet. */
         size_t input_used;
         size_t input_room;
-        struct api_reply *reply; /* the order being carried out; NULL none */
+        struct api_reply *reply; /* The pending reply of the command in progress, or NULL. */
         enum client_follows follows;
-        span quiet;   /* since it last asked or fetched something, as far as the loop has turned */
-        bool working; /* inside client_work() */
-        bool stopped; /* not read from: its input is full of requests that wait for an answer */
-        bool ended;   /* it will ask no more: close when all is answered and fetched */
+        /* Time since the client last sent or read anything, counting only the time in which the event loop
+         * ran. */
+        span quiet;
+        bool working; /* client_work() is running. */
+        bool stopped; /* Reading is paused, because the input buffer is full of unanswered requests. */
+        bool ended;   /* No more requests will arrive. Close once all responses have been sent. */
         bool closing;
 };
 
 struct api_reply {
-        struct client *client; /* NULL: it has gone */
+        struct client *client; /* NULL if the client has disconnected. */
         bool unchanged;
 };
 
-/* Accepts the connection waiting on `server`. NULL if there is none after all. */
+/* Accepts the pending connection on `server`. Returns NULL on failure. */
 struct client *client_new(struct api *api, uv_stream_t *server);
-/* Closes it now, unsent answers lost. It is freed when the loop turns. Safe to repeat. */
+/* Closes the connection immediately and discards unsent responses. The event loop frees the client later.
+ * Repeated calls are safe. */
 void client_drop(struct client *c);
-/* Works off the whole lines of its input, up to an order that is still being carried out. */
+/* Processes the complete lines in the input buffer, and stops at a command whose reply is still pending. */
 void client_work(struct client *c);
-/* Says what is wrong and closes as soon as that has been fetched. */
+/* Sends an error response, and closes the connection once the response has been written. */
 void client_refuse(struct client *c, enum api_error code, const char *why);
-/* Takes over the reference to `json`. */
+/* Sends `json` as one line. Takes over the reference to `json`. */
 void client_send(struct client *c, json_t *json);
 void client_send_bytes(struct client *c, const char *bytes, size_t n);
-/* It has asked or fetched something. */
+/* Resets the idle time, because the client has sent a request or read a response. */
 void client_is_active(struct client *c);
-/* So long has passed since this was last called, with a turn of the loop in between: after a standstill of
- * the whole process nobody is to blame for what we have not heard. Drops the client if it has neither asked
- * nor fetched anything for API_PATIENCE. */
+/* Adds `passed` to the client's idle time, and disconnects the client when the idle time reaches
+ * API_PATIENCE. A client that is only waiting for output is kept. `passed` is the nominal timer interval
+ * rather than the measured time, so that a hang of this process does not count against the client. */
 void client_check_patience(struct client *c, span passed);
 
-/* What a client needs of its api (api.c). */
+/* Handles one request line. This function and the next are implemented in api.c. */
 void api_answer(struct api *api, struct client *c, const char *line, size_t n);
-/* Its slot is free again. */
+/* Frees the client's slot. */
 void api_forget(struct api *api, struct client *c);

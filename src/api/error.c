@@ -1,3 +1,4 @@
+/* Maps error codes to their names in the control socket protocol, and builds error responses. */
 #include "api/error.h"
 
 #include "api/view_json.h"

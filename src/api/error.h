@@ -1,6 +1,7 @@
-/* error.h - the member "code" of an error response.
+/* The values of the member "code" in an error response on the control socket.
  *
- * A released name keeps its meaning. docs/events-and-metrics.md describes every code. */
+ * The meaning of a code must not change once it has been released. docs/events-and-metrics.md describes every
+ * code. */
 #pragma once
 
 #include <jansson.h>
@@ -30,7 +31,7 @@ enum api_error {
         API_ERROR_LOCK_LOST,
 };
 
-/* The general code for a negative errno. */
+/* Returns the generic code for a negative errno. */
 enum api_error api_error_from_errno(int error);
 /* Returns a new error response: {"ok": false, "error": TEXT, "code": CODE}. */
 json_t *api_refusal(enum api_error code, const char *text);

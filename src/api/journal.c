@@ -1,3 +1,5 @@
+/* Keeps the newest lines of the event log in memory and serves reads from there. journal_disk.c writes the
+ * file. */
 #include "api/journal.h"
 
 #include "api/journal_disk.h"
@@ -13,29 +15,30 @@
 #include <string.h>
 #include <sys/stat.h>
 
-/* A file may pass its limit by the line that finds it full. */
+/* Largest file that is read back. It allows for one line beyond the size limit. */
 #define FILE_SIZE_MAX (JOURNAL_SIZE_MAX + JOURNAL_LINE_MAX)
 #define ROOM_FIRST    (32 * 1024)
 
 struct journal {
         struct journal_disk *disk;
-        uint64_t last; /* number of the last event */
-        char *text;    /* the newest lines, as they are in the file: JOURNAL_READ_MAX or more */
+        uint64_t last; /* Number of the last event. */
+        /* The newest lines in the file's format. Trimming always keeps the last JOURNAL_READ_MAX lines. */
+        char *text;
         size_t used, room;
 };
 
-/* Walks lines from the last to the first. */
+/* An iterator over lines, from the last to the first. */
 struct backwards {
         const char *start;
-        const char *end; /* of the part not yet seen; behind a newline */
+        const char *end; /* End of the part not yet visited, just after a newline. */
 };
 
-/* False: there is none more. */
+/* Steps to the previous line. Returns false if there is none. */
 static bool line_before(struct backwards *b, const char **ret_line, size_t *ret_n)
 {
         if (b->end == b->start)
                 return false;
-        const char *stop = b->end - 1; /* its newline */
+        const char *stop = b->end - 1; /* The line's newline. */
         const char *newline = stop > b->start ? memrchr(b->start, '\n', (size_t)(stop - b->start)) : NULL;
 
         b->end = newline ? newline + 1 : b->start;
@@ -44,7 +47,7 @@ static bool line_before(struct backwards *b, const char **ret_line, size_t *ret_
         return true;
 }
 
-/* The next whole event going back; what is no event is passed over. */
+/* Steps to the previous event, skipping lines that are not valid events. Returns false if there is none. */
 static bool event_before(struct backwards *b, struct view_event *ret_event)
 {
         const char *line;
@@ -65,7 +68,7 @@ static struct backwards all_of(const struct journal *j)
         return (struct backwards){j->text, j->text + j->used};
 }
 
-/* Where the last JOURNAL_READ_MAX lines begin. */
+/* Returns the start of the last JOURNAL_READ_MAX lines. */
 static const char *newest_lines(const char *text, size_t n)
 {
         struct backwards b = {text, text + n};
@@ -76,7 +79,7 @@ static const char *newest_lines(const char *text, size_t n)
         return b.end;
 }
 
-/* Takes whole lines. */
+/* Appends complete lines to the buffer. If the buffer is full, old lines are discarded first. */
 static void keep(struct journal *j, const char *lines, size_t n)
 {
         if (j->used + n > j->room) {
@@ -84,7 +87,7 @@ static void keep(struct journal *j, const char *lines, size_t n)
                 j->used -= (size_t)(newest - j->text);
                 memmove(j->text, newest, j->used);
                 while (j->used + n >
-                       j->room / 4 * 3) /* a quarter is free, or this had to be done each time */
+                       j->room / 4 * 3) /* Keep a quarter free, or every append would have to trim. */
                         j->room *= 2;
                 j->text = realloc(j->text, j->room);
                 assert(j->text);
@@ -93,7 +96,7 @@ static void keep(struct journal *j, const char *lines, size_t n)
         j->used += n;
 }
 
-/* What is there of the file. 0, or a negative errno. */
+/* Loads the newest lines of the file `path`, if it exists. Returns 0 or a negative errno. */
 static int read_back(struct journal *j, const char *path, char *buffer)
 {
         struct stat st;
@@ -104,10 +107,10 @@ static int read_back(struct journal *j, const char *path, char *buffer)
                 return 0;
         ssize_t n = file_read(path, buffer, FILE_SIZE_MAX);
         if (n == -EFBIG)
-                return 0; /* not written by us: it will be rotated away */
+                return 0; /* haven did not write this file. Rotation will replace it. */
         if (n < 0)
                 return (int)n;
-        /* what follows the last newline is a line that a power cut left unfinished */
+        /* Anything after the last newline is a line that a power failure left incomplete. */
         const char *newline = n ? memrchr(buffer, '\n', (size_t)n) : NULL;
         if (newline) {
                 const char *newest = newest_lines(buffer, (size_t)(newline + 1 - buffer));

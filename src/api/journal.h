@@ -1,38 +1,41 @@
-/* journal.h - the node's history: one JSON line per event, append-only, bounded.
+/* The node's event log: an append-only file of bounded size with one JSON line per event. haven-core calls
+ * these functions from its event loop.
  *
- * PATH holds the newest events; at JOURNAL_SIZE_MAX it becomes PATH.old, replacing the one before. Numbers go
- * on across restarts. Each event is written at once and not fsynced: a killed core loses nothing, a power cut
- * the last seconds. What a power cut damaged is skipped when read.
+ * PATH holds the newest events. When it reaches JOURNAL_SIZE_MAX, it is renamed to PATH.old, replacing the
+ * previous file of that name. Event numbers continue across restarts. Each event is written immediately but
+ * without fsync(), so killing haven-core loses nothing, while a power failure loses the last few seconds.
+ * Lines that a power failure has damaged are skipped when the log is read.
  *
- * Nothing here waits for a disk once it is open: a thread writes, and what is read has been kept in memory.
- * So a node whose disk hangs still tells what happened. */
+ * Once the journal is open, appending and reading never wait for the disk: a worker thread does the writing,
+ * and reads are served from memory. A node whose disk hangs can therefore still report its events. */
 #pragma once
 
 #include "api/view.h"
 
-#define JOURNAL_SIZE_MAX (1024 * 1024) /* of one file: about five thousand events */
-#define JOURNAL_READ_MAX 1000          /* events in one reading: a few milliseconds of the core's time */
+#define JOURNAL_SIZE_MAX (1024 * 1024) /* Size of one file, about five thousand events. */
+#define JOURNAL_READ_MAX 1000 /* Events per read, which takes a few milliseconds in the event loop. */
 
 struct journal;
 
-/* Opens or creates `path`, and reads what it holds. 0, or a negative errno. */
+/* Opens or creates `path`, and loads the existing events. Returns 0 or a negative errno. */
 int journal_open(const char *path, struct journal **ret_journal);
-/* Waits for what is being written, two seconds at most. */
+/* Frees the journal after waiting at most two seconds for pending writes. */
 void journal_close(struct journal *j);
 
 /* The members of struct view_event that the caller provides. */
 struct journal_entry {
         int64_t wall_us;
         const char *kind, *code, *subject, *text;
-        const char *epoch; /* may be NULL */
+        const char *epoch; /* May be NULL. */
 };
 
-/* Fills `ret_event` and keeps it; it is on its way to the disk. 0, or a negative errno: events do not reach
- * the disk at present, and this one may be there in memory alone. Text that does not fit is cut. */
+/* Creates an event from `entry`, stores it in memory and in `ret_event`, and queues it for writing. Strings
+ * that are too long are truncated. Returns 0, or a negative errno if events are currently not reaching the
+ * disk; this event may then exist only in memory. */
 int journal_append(struct journal *j, const struct journal_entry *entry, struct view_event *ret_event);
 
 typedef void journal_read_fn(void *user, const struct view_event *e);
 
-/* Calls `on_event` for the last `count` events (JOURNAL_READ_MAX at most) numbered above `after`, the oldest
- * first. */
+/* Calls `on_event`, oldest first, for the last `count` events (at most JOURNAL_READ_MAX) whose number is
+ * greater than `after`. */
 void journal_read(struct journal *j, uint64_t after, int count, journal_read_fn *on_event, void *user);

@@ -1,3 +1,4 @@
+/* The worker thread that appends to the event log file and rotates it. */
 #include "api/journal_disk.h"
 
 #include "api/journal.h"
@@ -16,22 +17,26 @@
 #include <time.h>
 #include <unistd.h>
 
-#define WAITING_MAX (1024 * 1024) /* bytes of events while the disk hangs; the system may grant less */
-#define PATIENCE_S  2             /* with a disk that hangs, at the end */
+/* Bytes of events to queue while the disk hangs. The kernel may grant less. */
+#define WAITING_MAX (1024 * 1024)
+#define PATIENCE_S  2 /* Seconds to wait for a hung disk when closing. */
 
-/* A pipe leads to the thread: the loop shares no lock with it, and the kernel bounds what waits. */
+/* Lines reach the thread through a pipe. The event loop therefore shares no lock with the thread, and the
+ * kernel limits the queue. */
 struct journal_disk {
-        int pipe[2]; /* the thread reads from the first */
+        int pipe[2]; /* The thread reads from pipe[0]. */
         pthread_t thread;
-        atomic_int error; /* of the newest line; 0: it is written */
+        atomic_int error; /* Result of the most recent write: 0 or a negative errno. */
         atomic_int
-                users; /* the thread, which a hanging disk may keep beyond the end, and whoever opened it */
-        /* the thread's */
+                /* Reference count. The opener and the thread each hold a reference, because a hung disk can
+                 * keep the thread alive after the close. */
+                users;
+        /* The remaining fields belong to the thread. */
         char path[PATH_MAX];
         char old_path[PATH_MAX];
         int fd;
         off_t size;
-        bool broken_line; /* the file does not end with a whole line: begin a new one */
+        bool broken_line; /* The file ends with an incomplete line, so a newline must be written first. */
 };
 
 static bool ends_broken(const char *path, off_t size)
@@ -69,7 +74,7 @@ static int rotate(struct journal_disk *d)
 
 static int write_line(struct journal_disk *d, const char *line, size_t n)
 {
-        /* tried again on each event: a disk that was full or read-only may be well again */
+        /* Retry for every event, because a disk that was full or read-only may have recovered. */
         int error = d->fd == -1 ? open_file(d) : 0;
 
         if (!error && d->size + (off_t)n > JOURNAL_SIZE_MAX)
@@ -90,7 +95,7 @@ static int write_line(struct journal_disk *d, const char *line, size_t n)
         return d->broken_line ? -ENOSPC : 0;
 }
 
-/* The last of its users frees it. */
+/* Drops a reference, and frees `d` if it was the last one. */
 static void let_go(struct journal_disk *d)
 {
         if (atomic_fetch_sub(&d->users, 1) > 1)
@@ -106,7 +111,8 @@ static void let_go(struct journal_disk *d)
 static void *work(void *argument)
 {
         struct journal_disk *d = argument;
-        /* the least there is, where permitted: what a core says last is written before somebody kills it */
+        /* Use the lowest real-time priority if permitted, so that the last events of haven-core are written
+         * before it is killed. */
         struct sched_param scheduling = {.sched_priority = sched_get_priority_min(SCHED_RR)};
         char text[2 * JOURNAL_LINE_MAX];
         size_t used = 0;
@@ -185,7 +191,8 @@ void journal_disk_close(struct journal_disk *d)
 int journal_disk_write(struct journal_disk *d, const char *line, size_t n)
 {
         assert(n > 0 && n <= JOURNAL_LINE_MAX && n <= PIPE_BUF && line[n - 1] == '\n');
-        /* so short a line enters a pipe whole or not at all */
+        /* A write of at most PIPE_BUF bytes is atomic, so the line enters the pipe completely or not at
+         * all. */
         if (write(d->pipe[1], line, n) == -1)
                 return -errno;
         return atomic_load(&d->error);

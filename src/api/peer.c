@@ -1,3 +1,4 @@
+/* Queries the kernel for the user, groups and login user of a Unix socket's peer. */
 #include "api/peer.h"
 
 #include <errno.h>
@@ -10,7 +11,8 @@
 #define SO_PEERGROUPS 59
 #endif
 
-/* proc(5), /proc/PID/loginuid: memory of the kernel, nothing waits. */
+/* Returns the login user from /proc/PID/loginuid (proc(5)), or (uid_t)-1. The file is in kernel memory, so
+ * reading it does not block. */
 static uid_t login_of(pid_t pid)
 {
         char path[64];

@@ -1,20 +1,22 @@
-/* peer.h - who is at the other end of a local socket, as the kernel says (unix(7), SO_PEERCRED). */
+/* The credentials of the process at the other end of a Unix socket, as reported by the kernel (unix(7),
+ * SO_PEERCRED). The control socket uses them for access control. */
 #pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <sys/types.h>
 
-#define PEER_GROUPS_MAX 256 /* more are left out */
+#define PEER_GROUPS_MAX 256 /* Maximum number of groups recorded for a peer. */
 
 struct peer {
         pid_t pid;
         uid_t uid;
-        uid_t login; /* whose session it is, also behind sudo; (uid_t)-1: nobody's */
+        /* The login user of the session, which sudo does not change; (uid_t)-1 if there is none. */
+        uid_t login;
         size_t group_count;
         gid_t group[PEER_GROUPS_MAX];
 };
 
-/* 0, or a negative errno. */
+/* Reads the credentials of the peer of socket `fd`. Returns 0 or a negative errno. */
 int peer_of(int fd, struct peer *ret_peer);
 bool peer_in_group(const struct peer *p, gid_t group);

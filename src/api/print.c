@@ -1,3 +1,4 @@
+/* Colours, columns and short phrases that the text output of several commands shares. */
 #include "api/print.h"
 
 #include "base/duration.h"

@@ -1,30 +1,34 @@
-/* print.h - what the pages of text have in common: colours that mean something, and columns. */
+/* Helpers for the text output of the command-line tool: colours that indicate a state, and columns. */
 #pragma once
 
 #include "api/view_text.h"
 
 enum tint { TINT_NONE, TINT_GOOD, TINT_WARN, TINT_BAD, TINT_HEAD };
 
-/* The output and how it wants to look. */
+/* An output stream, and whether to use colours on it. */
 struct page {
         FILE *to;
         bool colour;
 };
 
-/* The tint of a state that a view can show; an unknown one, of a newer havend, has none. */
+/* Returns the colour for a state in a view. An unknown state, such as one from a newer havend, gets
+ * TINT_NONE. */
 enum tint tint_of(const char *state);
-/* "primary" for the JSON value "leads" and "replica" for "follows"; any other role or state is returned as it is. */
+/* Returns "primary" for the JSON value "leads" and "replica" for "follows". Any other role or state is
+ * returned unchanged. */
 const char *role_text(const char *role);
-/* ", synchronous" or ", not synchronous"; "" for the primary. */
+/* Returns a suffix that describes a replica's mode, such as ", synchronous" or ", not synchronous". Returns
+ * "" for the primary. */
 const char *synchronous_text(const struct view_copy *c);
-/* Control characters in `text` are replaced. */
+/* Prints `text` in the given colour, replacing any control characters. */
 void print_tinted(const struct page *p, enum tint tint, const char *text);
 void print_blanks(const struct page *p, int n);
-/* `text` in a column `width` wide, followed by two blanks. */
+/* Prints `text` in a column of `width` characters, followed by two spaces. */
 void print_cell(const struct page *p, enum tint tint, const char *text, int width);
-/* A line. */
+/* Prints a heading on a line of its own. */
 void print_head(const struct page *p, const char *text);
-/* The width of a column that `text` is to stand in, too. */
+/* Returns the column width, increased if necessary so that `text` fits. */
 int wider(int width, const char *text);
-/* "last heard 40ms ago"; below 0: "never heard". Returns `text`. */
+/* Formats "last heartbeat 40ms ago", or "no heartbeat received" if `silent_us` is negative. Returns
+ * `text`. */
 const char *heard_text(int64_t silent_us, char *text, size_t size);

@@ -1,3 +1,5 @@
+/* Parses and validates the requests of the control socket. The table `kinds` lists the required and optional
+ * members of each command. */
 #include "api/request.h"
 
 #include "base/text.h"
@@ -7,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* what a request may name; bits */
+/* The members that a request can have, as bit flags in the order of `part_names`. */
 enum part {
         PART_GROUP = 1U << 0,
         PART_NODE = 1U << 1,
@@ -84,7 +86,8 @@ static int find_part(const char *name)
         return -1;
 }
 
-/* NULL, or what would have been right. */
+/* Stores a name. Like the other parsers of a single member, returns NULL on success, or a description of the
+ * expected value. */
 static const char *take_name(const json_t *value, char name[NAME_SIZE])
 {
         const char *text = json_string_value(value);
@@ -103,7 +106,8 @@ static const char *take_span(const json_t *value, span *lasts)
         return NULL;
 }
 
-/* What people write stands in logs, mails and on others' screens: it drives none of them. */
+/* Copies a string, but rejects control characters. The text appears in logs, emails and on other users'
+ * terminals, and must not be able to manipulate them. */
 static bool take_clean(const json_t *value, char *text, size_t size)
 {
         const char *string = json_string_value(value);

@@ -1,11 +1,11 @@
-/* request.h - what a client of the control socket may ask, read from one line of JSON.
+/* The requests that a client can send to the control socket, each parsed from one line of JSON.
  *
  *     {"command": "move", "group": "web", "node": "beta"}
  *     {"command": "standby", "node": "beta", "for": "2h"}
  *     {"command": "events", "follow": true, "count": 20, "after": 1234}
  *
- * Pure. A request is taken whole or refused whole: an unknown member is refused too, since it is a wish that
- * would silently not be met. */
+ * These functions have no side effects. A request is accepted or rejected as a whole. An unknown member is an
+ * error, because ignoring it would silently do something other than what the client asked for. */
 #pragma once
 
 #include "api/error.h"
@@ -22,7 +22,7 @@ enum request_kind {
         REQUEST_EVENTS,
         REQUEST_EXPLAIN,
         REQUEST_LVS,
-        /* orders: they change something, and the core carries them out */
+        /* Commands, which change something and are executed by haven-core. */
         REQUEST_MOVE,
         REQUEST_STOP,
         REQUEST_START,
@@ -39,47 +39,52 @@ enum request_kind {
         REQUEST_SILENCE,
         REQUEST_DISABLE,
         REQUEST_ENABLE,
-        REQUEST_CHECKS, /* changes nothing, but came later */
+        REQUEST_CHECKS, /* Read-only, despite its position in this list. */
         REQUEST_DRAIN,
         REQUEST_UNDRAIN,
         REQUEST_DRILL,
-        REQUEST_UNLOCK,   /* `group` is a lock's name */
-        REQUEST_FORESEE,  /* changes nothing, but came later */
-        REQUEST_DATABASE, /* changes nothing if `operation` is "status" */
-        REQUEST_ADMIN,    /* of haven-admin */
+        REQUEST_UNLOCK,   /* `group` holds the name of a lock. */
+        REQUEST_FORESEE,  /* Read-only, despite its position in this list. */
+        REQUEST_DATABASE, /* Read-only if `operation` is "status". */
+        REQUEST_ADMIN,    /* Sent by haven-admin. */
         REQUEST_DETACH,
 };
 
 struct request {
         enum request_kind kind;
-        char group[NAME_SIZE]; /* "" where none was named (move: none needed for the node) */
+        /* "" if the request names no group. The same applies to `node`, which is optional for move. */
+        char group[NAME_SIZE];
         char node[NAME_SIZE];
         char resource[96];
-        span lasts; /* "for": 0 until revoked; of reload, the time to confirm in */
+        /* The member "for"; 0 means until revoked. For reload, the time allowed for confirmation. */
+        span lasts;
         char text[64];
-        char about[160]; /* "web", "web:http", "web:http@10.1.0.1", "@10.1.0.1" */
+        char about[160]; /* A monitored object: "web", "web:http", "web:http@10.1.0.1" or "@10.1.0.1". */
         char who[32];
-        char operation[NAME_SIZE]; /* database, admin */
-        char server[64];           /* an address, with or without a port */
-        bool on;                   /* maintenance */
-        bool follow;               /* events */
-        bool all;                  /* events: of all nodes */
-        bool accept_loss;          /* move: what that node has of the data is all there is from now on */
-        int count;                 /* events */
-        uint64_t after;            /* events */
+        char operation[NAME_SIZE]; /* For database and admin. */
+        char server[64];           /* An address, with or without a port. */
+        bool on;                   /* For maintenance. */
+        bool follow;               /* For events: keep sending new events. */
+        bool all;                  /* For events: include the events of all nodes. */
+        bool accept_loss; /* For move: use the target node's data, and give up any writes that it lacks. */
+        int count;        /* For events: the maximum number to return. */
+        uint64_t after;   /* For events: return only those with a higher number. */
 };
 
 #define REQUEST_EVENTS_DEFAULT 20
 #define REQUEST_ERROR_SIZE     352
 
-/* Whether it changes something. */
+/* Returns true if the request is a command that changes something, and false if it is a query. */
 bool request_is_order(const struct request *r);
-/* An order that only says where groups run, and is taken back by another. */
+/* Returns true for a routine command, such as one that only affects where groups run and that another command
+ * can undo. The dashboard may send only these commands. */
 bool request_is_daily(const struct request *r);
-/* As one would type it: "move web beta". */
+/* Buffer size for request_describe(). */
 #define REQUEST_TEXT 240
+/* Formats the request as an operator would type it, for example "move web beta". */
 void request_describe(const struct request *r, char *text, size_t size);
 
-/* Returns API_ERROR_NONE, or a code with the message in `error`. */
+/* Parses one request line of `n` bytes. Returns API_ERROR_NONE, or an error code with the message in
+ * `error`. */
 enum api_error request_parse(const char *line, size_t n, struct request *ret_request,
                              char error[REQUEST_ERROR_SIZE]);

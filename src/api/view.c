@@ -1,3 +1,4 @@
+/* Looks up nodes and groups in a view by name. */
 #include "api/view.h"
 
 #include <string.h>

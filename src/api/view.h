@@ -1,6 +1,8 @@
-/* view.h - what haven knows right now, as plain data: filled by src/core, printed by src/api.
+/* A view is a snapshot of one node's knowledge of the cluster, as plain data. src/core fills it, and src/api
+ * converts it to JSON or text.
  *
- * Strings are copies with fixed room, so that a view can outlive what it was made from. */
+ * All strings are copied into fixed-size buffers, so a view can outlive the objects that it describes. Fields
+ * that end in _us are in microseconds. Most code that reads a view runs in the command-line tool. */
 #pragma once
 
 #include "base/instant.h"
@@ -11,23 +13,25 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define VIEW_CODE 32 /* a name from cluster/code.h, or "" */
+#define VIEW_CODE 32 /* Size of a code: a name from cluster/code.h, or "". */
 
 struct view_link {
-        char name[64];     /* "eth0 10.0.0.2" or the address */
-        char state[16];    /* up, late, one-way-in (we hear them), one-way-out (they hear us), down */
-        int64_t silent_us; /* since last heard; -1 never */
+        char name[64]; /* For example "eth0 10.0.0.2", or only the address. */
+        /* Up, late, one-way-in (only this node receives), one-way-out (only the peer receives) or down. */
+        char state[16];
+        int64_t silent_us; /* Time since the last heartbeat; -1 if there has been none. */
 };
 
 #define VIEW_WATCHDOG 144
 
 struct view_node {
         char name[NAME_SIZE];
-        char state[16]; /* online standby offline leaving */
+        char state[16]; /* online, standby, offline or leaving. */
         char code[VIEW_CODE];
-        char text[256];               /* the cause of the state, and what to do */
-        char watchdog[VIEW_WATCHDOG]; /* "armed, 10s (Software Watchdog)"; "" none */
-        char power[8]; /* "fencing": being powered off; "off": powered off for certain; or "" */
+        char text[256];               /* The reason for the state, and the remedy. */
+        char watchdog[VIEW_WATCHDOG]; /* For example "armed, 10s (Software Watchdog)"; "" if there is none. */
+        /* "fencing" while the node is being powered off, "off" once that is confirmed, otherwise "". */
+        char power[8];
         bool self;
         bool config_differs;
         bool maintenance;
@@ -40,51 +44,54 @@ struct view_node {
 struct view_resource {
         char name[96];
         char kind[16];
-        char state[16]; /* stopped starting started stopping failed waiting unknown */
+        char state[16]; /* stopped, starting, started, stopping, failed, waiting or unknown. */
         char text[512];
 };
 
 struct view_check {
         char name[NAME_SIZE];
-        char state[16]; /* up down unknown */
+        char state[16]; /* up, down or unknown. */
         char text[160];
-        int64_t age_us; /* of the state; -1 unknown */
+        int64_t age_us; /* Time in this state; -1 if unknown. */
 };
 
-/* Of a group that runs everywhere: what it is on one of its nodes. */
+/* The state of an `everywhere` group on one of its nodes. */
 struct view_place {
         char node[NAME_SIZE];
-        char state[16];           /* as of a group */
-        int64_t since_us, age_us; /* as of a group */
+        char state[16];           /* As in struct view_group. */
+        int64_t since_us, age_us; /* As in struct view_group. */
 };
 
-/* The last failover of a group on purpose. */
+/* The last failover drill of a group. */
 struct view_drill {
-        int64_t since_us; /* when, UTC; 0: there was none */
+        int64_t since_us; /* UTC time of the drill; 0 if there has been none. */
         int64_t age_us;
-        int64_t outage_us; /* in which a client had no answer */
+        int64_t outage_us; /* Time during which a client got no response. */
         char from[NAME_SIZE], to[NAME_SIZE];
 };
 
-/* How often the group came to this node since its core began: [0] from a lost one, [1] as planned. */
+/* Statistics of the moves of a group to this node since haven-core started. Index 0 counts failovers from a
+ * lost node, and index 1 counts switchovers. */
 struct view_takeovers {
         int64_t count[2];
-        int64_t total_us[2]; /* in which clients had no answer, as far as nodes can know */
+        int64_t total_us[2]; /* Total outage for clients, as far as the nodes can measure it. */
         int64_t last_us;
 };
 
-/* What a node has of a group's data. */
+/* The state of one node's copy of a group's replicated data. */
 struct view_copy {
         char node[NAME_SIZE];
-        char role[12]; /* leads follows starting down failed none offline unknown */
-        bool counts;   /* nothing is confirmed to a client without it, so it may take over */
-        bool asynchronous, never_promoted; /* by the configuration */
-        int64_t delay_us;                  /* the configured delay; 0: none */
-        uint64_t position;                 /* grows with each write; 0: not known */
-        int64_t behind;                    /* the one that leads, in the group's copies_unit; -1: not known */
-        int64_t behind_seconds;            /* -1: not known; the owner knows it */
-        int64_t lag_us; /* how old the data read from a replica can be; -1: unknown, or not this node */
-        char text[512]; /* what its database says, on its own node; or "" */
+        /* Leads (primary), follows (replica), starting, down, failed, none, offline or unknown. */
+        char role[12];
+        bool counts; /* Synchronous: no write is acknowledged without this copy, so it may be promoted. */
+        bool asynchronous, never_promoted; /* As configured. */
+        int64_t delay_us;                  /* The configured replication delay; 0 if there is none. */
+        uint64_t position;      /* Replication position, which grows with each write; 0 if unknown. */
+        int64_t behind;         /* Lag behind the primary in the group's `copies_unit`; -1 if unknown. */
+        int64_t behind_seconds; /* Lag in seconds, which the group's owner knows; -1 if unknown. */
+        /* Maximum age of the data read from this replica; -1 if unknown or if the copy is on another node. */
+        int64_t lag_us;
+        char text[512]; /* The database's status message, available on the copy's own node; or "". */
 };
 
 /* Whether a node can run a group. */
@@ -101,87 +108,91 @@ struct view_survival {
                 SURVIVES_UNKNOWN,
                 SURVIVES_YES,
                 SURVIVES_NO
-        } answer;                     /* unknown also if the group is not running */
-        char node[NAME_SIZE];         /* the node that would take over, or "" */
-        char text[PROBLEM_TEXT_SIZE]; /* why the answer is not yes, or "" */
-        /* What the failover needs but no readiness check can test, separated by "; "; or "". */
+        } answer;                     /* SURVIVES_UNKNOWN also if the group is not running. */
+        char node[NAME_SIZE];         /* The node that would take over, or "". */
+        char text[PROBLEM_TEXT_SIZE]; /* The reason why the answer is not yes, or "". */
+        /* Requirements of the failover that no readiness check can test, separated by "; ". May be "". */
         char unverified[VIEW_UNVERIFIED];
 };
 
 struct view_group {
         char name[NAME_SIZE];
-        char state[16]; /* started starting stopping stopped failed blocked */
+        char state[16]; /* started, starting, stopping, stopped, failed or blocked. */
         char code[VIEW_CODE];
-        char text[352];       /* why it is not started, and the command that cures it; or "" */
-        char node[NAME_SIZE]; /* owner, or "" */
+        char text[352]; /* The reason why the group is not started, and the command that fixes it; or "". */
+        char node[NAME_SIZE]; /* The owner, or "". */
         char epoch[24];       /* "TERM.N" or "" */
-        int64_t since_us;     /* when it was started where it is, UTC; 0: it is not, or nobody knows */
-        int64_t age_us;       /* since then; -1 */
-        char failed_on[256];  /* names of nodes marked failed, or "" */
+        /* UTC time at which the group started on its owner; 0 if it is not started or the time is unknown. */
+        int64_t since_us;
+        int64_t age_us;      /* Time since `since_us`, or -1. */
+        char failed_on[256]; /* Names of the nodes on which the group is marked as failed, or "". */
         char running_on
                 [NODES_MAX *
-                 NAME_SIZE]; /* reachable nodes on which it has begun to start and has not finished stopping */
-        char failure[352];   /* the cause on this node, if it is among them; or "" */
-        char maintenance[16]; /* what is in maintenance: "group", "resource", "node" or "" */
+                 /* Reachable nodes on which the group has begun to start and has not finished stopping. */
+                 NAME_SIZE];
+        char failure[352];    /* The cause of the failure if this node is in `failed_on`, or "". */
+        char maintenance[16]; /* The object that is in maintenance: "group", "resource", "node" or "". */
         int eligibility_count;
         struct view_eligibility eligibility[NODES_MAX];
         struct view_survival survival;
         struct view_drill drill;
-        struct view_takeovers takeovers; /* not read back from JSON */
-        bool everywhere;                 /* it has no owner, but places */
+        struct view_takeovers takeovers; /* Not read by view_from_json(). */
+        bool everywhere; /* The group has no single owner; `place` has its state on each node. */
         int place_count;
         struct view_place place[NODES_MAX];
         int resource_count;
         struct view_resource
-                resource[RESOURCES_MAX]; /* as this node knows them: its own; "unknown" elsewhere */
+                resource[RESOURCES_MAX]; /* The state on this node; "unknown" if the group runs elsewhere. */
         int check_count;
         struct view_check check[CHECKS_MAX];
-        char copies_unit[16]; /* "bytes", "transactions" */
-        int copy_count;       /* 0: its nodes have no copies */
+        char copies_unit[16]; /* "bytes" or "transactions". */
+        int copy_count;       /* 0 if the group has no replicated data. */
         struct view_copy copy[NODES_MAX];
 };
 
-/* A watch as the node that runs it sees it. */
+/* The state of a `watch` section, as reported by the node that runs its checks. */
 struct view_watch {
         char name[NAME_SIZE];
-        char node[NAME_SIZE]; /* which runs it, "" nobody has said */
+        char node[NAME_SIZE]; /* The node that runs the checks; "" if none has reported. */
         int up, down, unknown;
-        char text[200]; /* the failure that is oldest, and how many more; or "" */
+        char text[200]; /* The oldest failure and the number of other failures, or "". */
 };
 
-/* A lock that programs take (`haven lock`). */
+/* A cluster-wide lock that programs can acquire (`haven lock`). */
 struct view_lock {
         char name[NAME_SIZE];
-        char node[NAME_SIZE]; /* where the program is that has it; "" nobody has it now */
-        char token[24];       /* of the newest holder */
-        char waiting[256];    /* names of nodes where others wait for it */
+        char node[NAME_SIZE]; /* The holder's node; "" if the lock is free. */
+        char token[24];       /* Fencing token of the most recent holder. */
+        char waiting[256];    /* Names of the nodes on which programs wait for the lock. */
 };
 #define VIEW_LOCKS_MAX 32
 
+/* A count of the heartbeat packets that were refused for one reason. */
 struct view_refusal {
-        char reason[48]; /* named reason for which packets were refused */
+        char reason[48];
         uint64_t count;
         char last_from[64];
 };
 
-/* heartbeat and dead in force; and, where the cluster finds them by itself, what keeps `dead` from being shorter. */
+/* The heartbeat interval and the failure timeout (`dead`) in effect. If they are tuned automatically, the
+ * structure also explains why the timeout is not shorter. */
 struct view_speed {
         int64_t heartbeat_us, dead_us;
-        int64_t held_us;    /* the longest that the core's loop was held by one turn, since it began */
-        bool chosen;        /* by the cluster. Else the rest is void */
-        int64_t least_us;   /* `dead` is never shorter than this, */
-        int64_t could_us;   /* goes down to this while nothing is later than it has been, */
-        int64_t without_us; /* and would to this without... */
-        char cause[200];    /* the longest recent delay; "" if there was none */
+        int64_t held_us;    /* Longest event loop iteration since haven-core started. */
+        bool chosen;        /* The timing is auto-tuned. The remaining fields are valid only in that case. */
+        int64_t least_us;   /* Lower bound of the timeout. */
+        int64_t could_us;   /* The value to which the timeout will fall if delays do not get worse. */
+        int64_t without_us; /* The value to which the timeout would fall without the delay in `cause`. */
+        char cause[200];    /* Description of the longest recent delay; "" if there was none. */
         int64_t late_us;
-        int64_t wall_us; /* CLOCK_REALTIME: when */
+        int64_t wall_us; /* Time of that delay (CLOCK_REALTIME). */
 };
 
 #define VIEW_REFUSALS_MAX 24
 
 /* A protection or feature that this node lacks the privileges for. */
 struct view_unavailable {
-        char name[24]; /* protection_name() */
+        char name[24]; /* From protection_name(). */
         char text[PROTECTION_TEXT];
 };
 
@@ -191,33 +202,34 @@ struct view_unavailable {
 #define VIEW_SPLIT_WARNING "split brain is possible: a network partition can start a group on both sides"
 
 struct view {
-        char version[24];  /* the release that runs; "": of a havend that does not say it */
-        char revision[24]; /* its git revision; "": unknown */
+        char version[24];  /* The running release; "" if havend does not report it. */
+        char revision[24]; /* Git revision of the release; "" if unknown. */
         char cluster[NAME_SIZE];
         char self[NAME_SIZE];
-        char leader[NAME_SIZE]; /* "" none */
+        char leader[NAME_SIZE]; /* "" if there is no leader. */
         uint32_t term;
-        char document[32]; /* "TERM.AUTHOR.N" */
+        char document[32]; /* Version of the replicated state: "TERM.AUTHOR.N". */
         bool quorum_held;
         char quorum_code[VIEW_CODE];
         char arbiter_code[VIEW_CODE];
-        char arbiter[16];       /* none ping ... */
-        char strength[8];       /* weak strong */
-        char arbiter_text[256]; /* what it answered last */
-        int64_t arbiter_age_us; /* since then; -1: it has said nothing yet */
+        char arbiter[16];       /* Type of the arbiter, such as none or ping. */
+        char strength[8];       /* weak or strong. */
+        char arbiter_text[256]; /* The arbiter's last response. */
+        int64_t arbiter_age_us; /* Time since that response; -1 if there has been none. */
         int votes, votes_needed;
-        char survives[320];  /* "can tolerate 1 more node failure" ... */
-        char stops[160];     /* though a majority is left: "if alpha fails, web stops" ...; "" nothing */
-        char promise[160];   /* whether split brain is possible */
-        char gate[16];       /* in-force incomplete impossible off: of this node */
-        char gate_text[200]; /* on how many interfaces, or why not */
-        char timing[200];    /* in force, and what the file says if that differs */
-        bool timing_pending; /* the file has other values, which are not in effect yet */
+        char survives[320]; /* For example "can tolerate 1 more node failure". */
+        /* A group that would stop although a majority remains, as in "if alpha fails, web stops"; or "". */
+        char stops[160];
+        char promise[160];   /* A statement of whether split brain is possible. */
+        char gate[16];       /* This node's eBPF lease filter: in-force, incomplete, impossible or off. */
+        char gate_text[200]; /* The interfaces that the filter covers, or why it is not active. */
+        char timing[200];    /* The timing in effect, and the configured timing if that differs. */
+        bool timing_pending; /* The configured timing is not in effect yet. */
         struct view_speed speed;
         bool maintenance;
-        char maintenance_who[32];   /* who ordered it */
-        char maintenance_why[64];   /* what was said about it */
-        char maintenance_text[160]; /* these, and for how long it stays */
+        char maintenance_who[32];   /* The user who turned maintenance on. */
+        char maintenance_why[64];   /* The reason that the user gave. */
+        char maintenance_text[160]; /* The user, the reason and the remaining duration in one message. */
         int node_count;
         struct view_node node[NODES_MAX];
         int group_count;
@@ -226,29 +238,32 @@ struct view {
         struct view_lock lock[VIEW_LOCKS_MAX];
         int watch_count;
         struct view_watch watch[WATCHES_MAX];
-        int alerts_waiting;    /* things that are to be told and have not been */
-        char alerts_text[420]; /* why; or "" */
+        int alerts_waiting;    /* Number of undelivered notifications. */
+        char alerts_text[420]; /* The reason why they are undelivered, or "". */
         int refusal_count;
         struct view_refusal refusal[VIEW_REFUSALS_MAX];
         int unavailable_count;
         struct view_unavailable unavailable[VIEW_UNAVAILABLE_MAX];
-        char health[12]; /* ok warning critical unknown; "" from a release without a list of problems */
+        /* Ok, warning, critical or unknown; "" from a release that has no list of problems. */
+        char health[12];
         int problem_count, problems_omitted;
         struct problem
-                problem[VIEW_PROBLEMS_MAX]; /* confirmed ones first, by severity; must be the last member */
+                /* Confirmed problems first, sorted by severity. Must be the last member. */
+                problem[VIEW_PROBLEMS_MAX];
 };
 
-/* NULL: there is none of that name. */
+/* Look up a node or a group by name. Both functions return NULL if there is no match. */
 const struct view_node *view_find_node(const struct view *v, const char *name);
 const struct view_group *view_find_group(const struct view *v, const char *name);
 
-/* One line of the cluster's history. */
+/* One entry of the event log. */
 struct view_event {
-        uint64_t number;         /* counts up per node, across restarts */
-        int64_t wall_us;         /* CLOCK_REALTIME */
-        char kind[24];           /* node-up node-down leader group-moved group-failed group-started ... */
-        char code[VIEW_CODE];    /* "" in events of earlier releases */
-        char subject[NAME_SIZE]; /* node or group, "" */
-        char epoch[24];          /* "TERM.N" for group-started, otherwise "" */
-        char text[448];          /* what and why */
+        uint64_t number; /* Sequence number on this node, which continues across restarts. */
+        int64_t wall_us; /* CLOCK_REALTIME */
+        /* For example node-up, node-down, leader, group-moved, group-failed or group-started. */
+        char kind[24];
+        char code[VIEW_CODE];    /* "" in events that earlier releases recorded. */
+        char subject[NAME_SIZE]; /* Name of a node or group, or "". */
+        char epoch[24];          /* "TERM.N" for group-started, otherwise "". */
+        char text[448];          /* Description of the event and its cause. */
 };

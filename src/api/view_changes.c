@@ -1,3 +1,4 @@
+/* Compares two views and prints one line for each difference, for the command-line tool. */
 #include "api/view_text.h"
 
 #include "api/print.h"

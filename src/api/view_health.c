@@ -12,7 +12,7 @@ static const char *const severity_labels[] = {[SEVERITY_WARNING] = "warning",
                                               [SEVERITY_REDUNDANCY_LOST] = "redundancy lost",
                                               [SEVERITY_SERVICE_DOWN] = "service down"};
 
-/* The confirmed problems are at the beginning of the list. */
+/* Counts the confirmed problems, which are at the beginning of the list. */
 static int count_confirmed(const struct view *v)
 {
         int n = 0;
@@ -80,7 +80,8 @@ enum view_health view_health_of(const struct view *v)
         return HEALTH_UNKNOWN;
 }
 
-/* Monitoring systems often show only this line, so it names the most severe problem. */
+/* Prints the summary line. Monitoring systems often show only this line, so it names the most severe
+ * problem. */
 static void print_summary(const struct page *p, const struct view *v)
 {
         static const struct {

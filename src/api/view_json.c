@@ -1,3 +1,4 @@
+/* Encodes views and events as JSON in haven-core, and decodes them in its clients. */
 #include "api/view_json.h"
 
 #include "api/view_problems.h"
@@ -12,7 +13,8 @@
 json_t *text_to_json(const char *text)
 {
         json_t *json =
-                json_string(text); /* several lines stay so: what changes with a reload, an explanation */
+                /* Valid text keeps its newlines, which reload reports and explanations need. */
+                json_string(text);
 
         if (json)
                 return json;
@@ -90,7 +92,7 @@ static void write_node(json_t *nodes, const struct view_node *n)
         set(node, "config_differs", json_boolean(n->config_differs));
         if (n->maintenance)
                 set(node, "maintenance", json_true());
-        /* a string: JSON readers keep 53 bits of a number */
+        /* Encoded as a string, because many JSON parsers keep only 53 bits of a number. */
         snprintf(boot, sizeof(boot), "%016llx", (unsigned long long)n->boot);
         set_text(node, "boot", boot);
         set(node, "core", json_integer(n->core));
@@ -125,7 +127,7 @@ static void write_copies(json_t *group, const struct view_group *g)
         }
 }
 
-/* Nothing while there was none. */
+/* Adds the member "takeovers", unless the group has never moved to this node. */
 static void write_takeovers(json_t *group, const struct view_takeovers *t)
 {
         static const char *const names[] = {"lost", "planned"};
@@ -350,7 +352,7 @@ static bool get_bool(const json_t *object, const char *key)
         return json_is_true(json_object_get(object, key));
 }
 
-/* Elements of the array, as many as there is room for. */
+/* Looks up an array, and returns its length, limited to `room`. */
 static int get_array(const json_t *object, const char *key, int room, json_t **ret_array)
 {
         *ret_array = json_object_get(object, key);

@@ -1,22 +1,24 @@
-/* view_json.h - views and events as JSON, the one form in which they leave the core.
+/* Converts views and events to and from JSON, the only form in which they leave haven-core.
  *
- * The member names are an interface: scripts, the dashboard and haven(8) read them. Members may be added,
- * never renamed. Text that is not UTF-8 (what a check read from a stranger) has its odd bytes replaced by
- * '?', so that a view can always be said. */
+ * The member names are a public interface that scripts, the dashboard and haven(8) rely on. Members may be
+ * added, but never renamed. A string may contain invalid UTF-8, for example when it quotes the response of a
+ * checked server. The invalid bytes are replaced by '?', so that encoding a view never fails. */
 #pragma once
 
 #include "api/view.h"
 
 #include <jansson.h>
 
-/* New references. Never NULL: running out of memory ends the process. */
+/* Encode a view or an event, and return a new reference. The result is never NULL, because running out of
+ * memory aborts the process. */
 json_t *view_to_json(const struct view *v);
 json_t *view_event_to_json(const struct view_event *e);
 
-/* Reads what the two above wrote. Unknown members are ignored, missing ones are empty, what exceeds the room
- * is cut: haven(8) may be older or newer than havend. 0, or -EBADMSG if it is no view at all. */
+/* Decode the output of view_to_json() and view_event_to_json(). haven(8) may be older or newer than havend,
+ * so unknown members are ignored, missing members are left empty, and oversized values are truncated. Both
+ * functions return 0, or -EBADMSG if `json` is not a view or an event. */
 int view_from_json(const json_t *json, struct view *ret_view);
 int view_event_from_json(const json_t *json, struct view_event *ret_event);
 
-/* A JSON string of any bytes. */
+/* Returns a new JSON string for `text`, which need not be valid UTF-8. */
 json_t *text_to_json(const char *text);

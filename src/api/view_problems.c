@@ -1,4 +1,4 @@
-/* Converts the list of problems to and from JSON. */
+/* Converts the list of problems in a view to and from JSON. Called by view_json.c. */
 #include "api/view_problems.h"
 
 #include "api/view_json.h"

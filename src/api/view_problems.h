@@ -1,4 +1,4 @@
-/* view_problems.h - the list of problems in the JSON form of the status. */
+/* The list of problems as part of the JSON form of a view. Used by view_json.c. */
 #pragma once
 
 #include "api/view.h"

@@ -1,4 +1,5 @@
-/* The cluster at a glance. */
+/* Prints the output of 'haven status': the problems, the cluster, and its nodes, groups, locks and
+ * watches. */
 #include "api/print.h"
 
 #include "api/view_health.h"
@@ -9,14 +10,14 @@
 #include <string.h>
 #include <time.h>
 
-#define WIDTH_MIN 6 /* of a column of names */
+#define WIDTH_MIN 6 /* Minimum width of the column of names. */
 
 static void print_count(const struct page *p, int64_t n, const char *one, const char *many)
 {
         fprintf(p->to, "%lld %s", (long long)n, n == 1 ? one : many);
 }
 
-/* A line of the cluster's own part: the label, then whatever the caller prints. */
+/* Begins a line of the cluster section with its label. The caller prints the rest. */
 static void print_label(const struct page *p, const char *label)
 {
         fputs("  ", p->to);
@@ -30,7 +31,7 @@ static void print_row(const struct page *p, const char *label, enum tint tint, c
         fputc('\n', p->to);
 }
 
-/* "at 02:14", or with its day if that is not today. */
+/* Prints " at 02:14", and includes the weekday if the time is not today. */
 static void print_time(const struct page *p, int64_t wall_us)
 {
         time_t then = (time_t)(wall_us / 1000000), now = time(NULL);
@@ -43,7 +44,7 @@ static void print_time(const struct page *p, int64_t wall_us)
         fputs(text, p->to);
 }
 
-/* How soon a death is noticed, and what keeps that from being sooner. */
+/* Prints the heartbeat interval and the failure timeout, and why an auto-tuned timeout is not shorter. */
 static void print_speed(const struct page *p, const struct view_speed *s)
 {
         char heartbeat[SPAN_TEXT], dead[SPAN_TEXT], other[SPAN_TEXT];
@@ -75,8 +76,9 @@ static void print_speed(const struct page *p, const struct view_speed *s)
         fputc('\n', p->to);
 }
 
-/* The kernel's own end of the lease. Where there is none, a node that stands still whole, kernel apart,
- * answers for its addresses until their lifetime there is over. */
+/* Prints the state of the eBPF lease filter, which enforces the lease in the kernel. Without the filter, a
+ * node on which all processes hang keeps answering for its virtual IPs until their lifetime in the kernel
+ * expires. */
 static void print_gate(const struct page *p, const struct view *v)
 {
         bool in_force = strcmp(v->gate, "in-force") == 0;
@@ -96,7 +98,8 @@ static void print_gate(const struct page *p, const struct view *v)
         fputc('\n', p->to);
 }
 
-/* Only the names: the log and the JSON have the cause and the remedy of each. */
+/* Prints only the names of the unavailable features. The log and the JSON output have the cause and the
+ * remedy of each. */
 static void print_unavailable(const struct page *p, const struct view *v)
 {
         if (v->unavailable_count == 0)
@@ -158,23 +161,24 @@ static void print_cluster(const struct page *p, const struct view *v)
                 print_label(p, "tolerance");
                 print_tinted(p, v->votes > v->votes_needed && !v->stops[0] ? TINT_NONE : TINT_WARN,
                              v->survives);
-                if (!strstr(v->survives, v->stops)) { /* neither empty nor part of the message already */
+                /* True only if `stops` is not empty and not already in the message. */
+                if (!strstr(v->survives, v->stops)) {
                         print_tinted(p, TINT_WARN, "; but ");
                         print_tinted(p, TINT_WARN, v->stops);
                 }
                 fputc('\n', p->to);
         }
 
-        /* never silent about what is not promised, even when the core had no words for it */
+        /* Always warn about a weak arbiter, even if havend sent no message about it. */
         if (v->promise[0] || weak)
                 print_row(p, weak ? "warning" : "guarantee", weak ? TINT_WARN : TINT_NONE,
                           v->promise[0] ? v->promise : VIEW_SPLIT_WARNING);
         if (v->timing_pending)
                 print_row(p, "timing", TINT_WARN, v->timing);
-        /* a havend of an earlier release does not say it */
+        /* Earlier releases of havend do not report the timing values. */
         if (v->speed.chosen || (v->speed.dead_us > 0 && !v->timing_pending))
                 print_speed(p, &v->speed);
-        if (v->gate[0]) /* a havend of an earlier release says nothing of it */
+        if (v->gate[0]) /* Earlier releases of havend do not report the filter. */
                 print_gate(p, v);
         print_unavailable(p, v);
         if (v->maintenance) {
@@ -263,7 +267,8 @@ static bool is_state(const char *state, const char *name)
         return strcmp(state, name) == 0;
 }
 
-/* Only the owner knows its resources; the others have nothing to say about them. */
+/* Returns true if the view has the state of any of the group's resources. Only the group's owner knows these
+ * states. */
 static bool resources_known(const struct view_group *g)
 {
         for (int i = 0; i < g->resource_count; i++)
@@ -274,7 +279,8 @@ static bool resources_known(const struct view_group *g)
 
 static void print_resources(const struct page *p, const struct view_group *g, int indent)
 {
-        bool quiet = true; /* all started, nothing to remark: one line will do */
+        /* All resources are in the group's state and have no message, so one line is enough. */
+        bool quiet = true;
         int width = 0;
 
         for (int i = 0; i < g->resource_count; i++) {
@@ -284,7 +290,7 @@ static void print_resources(const struct page *p, const struct view_group *g, in
         for (int i = 0; i < g->resource_count; i++) {
                 const struct view_resource *r = &g->resource[i];
                 if (!quiet && is_state(r->state, "unknown") && !r->text[0])
-                        continue; /* its owner knows */
+                        continue; /* Only the owner knows this resource's state. */
                 if (quiet) {
                         print_blanks(p, i == 0 ? indent : 0);
                         fputs(i == 0 ? "" : ", ", p->to);
@@ -321,7 +327,7 @@ static void print_group_checks(const struct page *p, const struct view_group *g,
         }
 }
 
-/* "replica at 50323784, 8192 bytes and 2 s behind, not synchronous" */
+/* Prints a line such as "replica at 50323784, 8192 bytes and 2 s behind, not synchronous". */
 static void print_copy(const struct page *p, const struct view_group *g, const struct view_copy *c)
 {
         bool leads = strcmp(c->role, "leads") == 0, late = c->behind > 0 || c->behind_seconds > 0;
@@ -419,7 +425,8 @@ static void print_survival(const struct page *p, const struct view_survival *s, 
         fputc('\n', p->to);
 }
 
-/* The assignment is not shown while it says nothing about where the group runs. */
+/* Returns true if the owner should be shown. In some states the assignment says nothing about where the group
+ * actually runs. */
 static bool shows_owner(const struct view_group *g)
 {
         return g->node[0] && strcmp(g->code, "no-quorum") != 0 && strcmp(g->code, "owner-unreachable") != 0 &&

@@ -1,3 +1,4 @@
+/* Prints the table of heartbeat links, the list of health checks, and events as text. */
 #include "api/print.h"
 
 #include "base/text.h"
@@ -5,12 +6,12 @@
 #include <string.h>
 #include <time.h>
 
-/* What a link's state says about each direction, and what to look at when one of them is wrong. */
+/* For each link state, whether heartbeats arrive in each direction, and advice on what to check. */
 static const struct {
         const char *state;
         const char *we_hear;
         const char *they_hear;
-        const char *remark; /* completes "…"; NULL: none */
+        const char *remark; /* Printed below the link's row; may be NULL. */
 } directions[] = {
         {"up", "yes", "yes", NULL},
         {"late", "late", "yes", "the link is slow or loses packets, or the node is overloaded"},

@@ -1,28 +1,31 @@
-/* view_text.h - views and events as text, for a reader at 3 am.
+/* Prints views and events as text for operators. Used by the command-line tool.
  *
- * Pure: a view goes in, text comes out. Control characters in what others wrote are replaced, since a check's
- * answer must not drive a terminal. No line ends in blanks. */
+ * These functions have no effect other than their output. Control characters in text from other sources are
+ * replaced, so that the response of a checked server cannot manipulate the terminal. No line ends in spaces.
+ * `colour` enables ANSI colours. */
 #pragma once
 
 #include "api/view.h"
 
 #include <stdio.h>
 
-/* The cluster at a glance. `colour`: with ANSI colours. */
+/* Prints the overview of the cluster for 'haven status'. */
 void view_print_status(const struct view *v, bool colour, FILE *to);
-/* Which way each link works: who hears whom. */
+/* Prints for each heartbeat link in which directions it works. */
 void view_print_links(const struct view *v, bool colour, FILE *to);
-/* Every check of every group, with its state and how old that is. */
+/* Prints every health check of every group, with its state and the time in that state. */
 void view_print_checks(const struct view *v, bool colour, FILE *to);
-/* One line for each thing that differs from `old`; nothing when nothing does. Returns how many. */
+/* Prints one line for each difference between `old` and `now`. Returns the number of lines. */
 int view_print_changes(const struct view *old, const struct view *now, FILE *to);
-/* One line: local time, kind, subject, text. */
+/* Prints an event on one line: local time, type, subject and message. */
 void view_event_print(const struct view_event *e, bool colour, FILE *to);
-/* The same, with who wrote it behind the time, in a column of `width`. */
+/* Like view_event_print(), but adds the name of the recording node after the time, in a column of `width`
+ * characters. */
 void view_event_print_of(const struct view_event *e, const char *node, int width, bool colour, FILE *to);
 /* Explains a reason for refusing packets. Returns NULL if the reason is self-explanatory. */
 const char *view_refusal_hint(const char *reason);
 
-/* duration_readable() for the microseconds of a view. Returns `text`. */
+/* Buffer size for age_format(). */
 #define AGE_TEXT 32
+/* Formats a duration in microseconds with duration_readable(). Returns `text`. */
 const char *age_format(int64_t us, char text[static AGE_TEXT]);
