@@ -1,3 +1,4 @@
+/* Encodes and decodes big-endian numbers, strings and length-prefixed parts with bounds checks. */
 #include "base/bytes.h"
 
 #include "base/text.h"
@@ -61,7 +62,7 @@ void put_text(struct writer *w, const char *text)
 
 uint8_t *part_begin(struct writer *w)
 {
-        put_u16(w, 0); /* filled in by part_end() */
+        put_u16(w, 0); /* A placeholder for the length, which part_end() fills in. */
         return w->at;
 }
 

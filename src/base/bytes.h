@@ -1,7 +1,7 @@
-/* bytes.h - cursors for reading and writing wire and disk formats, big-endian.
+/* Cursors for reading and writing network and disk formats. Numbers are big-endian.
  *
- * Both remember the first failure and turn every later call into nothing, so that a decoder may read a whole
- * record and ask once, at the end, whether it was there. Neither allocates. */
+ * After the first failure, a reader or writer ignores all further calls. A decoder can therefore read a whole
+ * record and check `failed` once at the end. No function allocates memory. */
 #pragma once
 
 #include <stdbool.h>
@@ -11,13 +11,13 @@
 struct writer {
         uint8_t *at;
         uint8_t *end;
-        bool failed; /* something did not fit */
+        bool failed; /* The buffer was too small for a value. */
 };
 
 struct reader {
         const uint8_t *at;
         const uint8_t *end;
-        bool failed; /* something was not there */
+        bool failed; /* The input was truncated or invalid. */
 };
 
 void writer_init(struct writer *w, void *buffer, size_t size);
@@ -26,11 +26,13 @@ void put_u16(struct writer *w, uint16_t v);
 void put_u32(struct writer *w, uint32_t v);
 void put_u64(struct writer *w, uint64_t v);
 void put_bytes(struct writer *w, const void *bytes, size_t n);
-/* A length byte and up to 255 characters. */
+/* Writes a length byte followed by the string, which must have at most 255 bytes. */
 void put_text(struct writer *w, const char *text);
 
-/* A part: its length u16, then its content. A field: a tag u8, then a part. All our formats are made of them,
- * so that a reader can pass over what a later release has added. begin returns what end wants. */
+/* A part consists of a 16-bit length followed by the content. A field consists of an 8-bit tag followed by a
+ * part. All of haven's binary formats are built from parts and fields, so that a reader can skip data that a
+ * later release has added. Pass the result of part_begin() or field_begin() to part_end() after writing the
+ * content. */
 uint8_t *part_begin(struct writer *w);
 void part_end(struct writer *w, uint8_t *content);
 uint8_t *field_begin(struct writer *w, uint8_t tag);
@@ -41,10 +43,12 @@ uint8_t get_u8(struct reader *r);
 uint16_t get_u16(struct reader *r);
 uint32_t get_u32(struct reader *r);
 uint64_t get_u64(struct reader *r);
-/* NULL when n bytes are not there. Points into the buffer. */
+/* Consumes `n` bytes and returns a pointer to them in the buffer, or NULL if fewer bytes remain. */
 const uint8_t *get_bytes(struct reader *r, size_t n);
-/* Fails when the text, with its end, does not fit `size`, or holds a NUL. What another machine or an older
- * release wrote is made safe (text.h). */
+/* Reads a string that put_text() wrote. Fails if the string contains a NUL or does not fit into `size` bytes
+ * with its terminator. The string is sanitized with text_clean(), because it can come from another machine or
+ * an older release. */
 void get_text(struct reader *r, char *text, size_t size);
-/* The next part's content as a reader of its own; an empty one when it is not there whole. */
+/* Initializes `ret_content` as a separate reader for the content of the next part. That reader is empty if
+ * the part is truncated. */
 void get_part(struct reader *r, struct reader *ret_content);

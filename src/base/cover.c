@@ -1,3 +1,5 @@
+/* Determines from the parent IDs in a mount table which mounts are visible and which are hidden by other
+ * mounts. */
 #include "base/cover.h"
 
 #include "base/text.h"
@@ -12,8 +14,8 @@ static const struct mount_entry *parent_of(const struct mount_table *t, const st
         return NULL;
 }
 
-/* A mount on `parent`, other than `except`, that path resolution enters on its way to `path`. Resolution starts at the
- * root of the process and never enters a mount on top of that. */
+/* Returns a child mount of `parent`, other than `except`, that path resolution enters on its way to `path`,
+ * or NULL. Resolution starts at the root of the process and never enters a mount on top of that root. */
 static const struct mount_entry *on_the_way(const struct mount_table *t, int parent, const char *path,
                                             const struct mount_entry *except)
 {
@@ -26,7 +28,8 @@ static const struct mount_entry *on_the_way(const struct mount_table *t, int par
         return NULL;
 }
 
-/* The order of the table says nothing here: a mount can be moved, and the root is often listed after /proc. */
+/* The order of the table does not show which mount hides which: a mount can be moved, and the root is often
+ * listed after /proc. */
 const struct mount_entry *cover_of(const struct mount_table *t, const struct mount_entry *e)
 {
         const struct mount_entry *cover = on_the_way(t, e->id, e->point, NULL);

@@ -19,8 +19,9 @@
 
 #define CURL_PROTOCOLS_HTTP CURL_PROTOCOLS("http,https", CURLPROTO_HTTP | CURLPROTO_HTTPS)
 
-/* Trusts the certificates in `pem`, which an unprivileged process could not read from their file. If that
- * fails, they are not trusted. A process can use one set of certificates at a time. */
+/* Makes `easy` trust the certificates in `pem`. They are passed in memory because an unprivileged process
+ * might be unable to read their file. If this function fails, the certificates are not trusted. A process can
+ * use only one set of certificates at a time. */
 static inline void curl_trust_certificates(CURL *easy, const struct curl_blob *pem)
 {
 #if CURL_AT_LEAST_VERSION(7, 77, 0)

@@ -1,3 +1,4 @@
+/* Formats durations in units that are easy to read in log and status messages. */
 #include "base/duration.h"
 
 #include "base/text.h"
@@ -8,7 +9,7 @@
 #define HOUR        (60 * MINUTE)
 #define DAY         (24 * HOUR)
 
-/* Only values below 10 get a decimal place. */
+/* Formats `us` in a single unit. Only values below 10 get a decimal place. */
 static void format_one_unit(char *text, long long us, long long unit, const char *name)
 {
         long long whole = us / unit, tenths = us % unit * 10 / unit;

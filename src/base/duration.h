@@ -1,4 +1,5 @@
-/* Durations in messages. Values that haven must be able to parse again, such as settings, use span_format(). */
+/* Formats durations for messages. Values that haven must be able to parse again, such as settings, use
+ * span_format() instead. */
 #pragma once
 
 #include "base/instant.h"

@@ -1,4 +1,4 @@
-/* expat, with the one function whose name depends on the library's version. */
+/* Includes expat, and selects the name of the one function that differs between versions of the library. */
 #pragma once
 
 #include <expat.h>

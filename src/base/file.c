@@ -1,3 +1,4 @@
+/* Reads small files, and replaces them in ways that survive a power failure or a full disk. */
 #include "base/file.h"
 
 #include "base/directory.h"
@@ -72,7 +73,8 @@ int file_replace(const char *path, const void *bytes, size_t n, mode_t mode)
         return directory_sync_parent(path);
 }
 
-/* btrfs writes a file elsewhere each time, unless it is told not to before the first byte. */
+/* Disables copy-on-write for a file. Otherwise btrfs allocates new blocks for every write. The flag takes
+ * effect only if it is set while the file is empty. */
 static void write_where_it_is(int fd)
 {
         int flags;
@@ -80,11 +82,11 @@ static void write_where_it_is(int fd)
         if (ioctl(fd, FS_IOC_GETFLAGS, &flags) == -1 || flags & FS_NOCOW_FL)
                 return;
         flags |= FS_NOCOW_FL;
-        (void)ioctl(fd, FS_IOC_SETFLAGS, &flags); /* others do not know it, and do not need it */
+        (void)ioctl(fd, FS_IOC_SETFLAGS, &flags); /* Other file systems neither support nor need the flag. */
 }
 
-/* Opens the spare file, with blocks for `room` bytes as far as there are any. The descriptor, or a negative
- * errno. */
+/* Opens the spare file and, if there is space, reserves blocks for `room` bytes. Returns the descriptor or a
+ * negative errno. */
 static int open_spare(const char *spare, size_t room, mode_t mode)
 {
         int fd = open(spare, O_WRONLY | O_CREAT | O_CLOEXEC, mode);
@@ -95,7 +97,8 @@ static int open_spare(const char *spare, size_t room, mode_t mode)
         if (fstat(fd, &st) == 0 && (size_t)st.st_blocks * 512 < room) {
                 if (st.st_size == 0)
                         write_where_it_is(fd);
-                (void)fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, (off_t)room); /* the writing says what is wrong */
+                /* If space is missing, the write reports the error. */
+                (void)fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, (off_t)room);
         }
         return fd;
 }
@@ -108,7 +111,7 @@ static int write_in_place(const char *spare, const void *bytes, size_t n, size_t
         if (fd < 0)
                 return fd;
         int error = write_all(fd, bytes, n);
-        /* it gives up the blocks behind its new end, so they are asked for again */
+        /* Truncation frees the reserved blocks beyond the new end, so reserve them again. */
         if (!error && fstat(fd, &st) == 0 && (size_t)st.st_size > n) {
                 error = ftruncate(fd, (off_t)n) == -1 ? -errno : 0;
                 (void)fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, (off_t)room);
@@ -133,11 +136,13 @@ int file_rewrite(const char *path, const void *bytes, size_t n, size_t room, mod
                 return -errno;
         error = directory_sync_parent(path);
         if (error) {
-                /* the disk may still call the old one by our name: it must not be written over */
+                /* On disk, `path` might still refer to the old file, which is now the spare. Remove the spare
+                 * so that the next call does not overwrite that file. */
                 unlink(spare);
                 return error;
         }
-        int fd = open_spare(spare, room, mode); /* for the next time, while there is room */
+        /* Reserve space for the next call while the disk still has some. */
+        int fd = open_spare(spare, room, mode);
         if (fd >= 0)
                 close(fd);
         return 0;

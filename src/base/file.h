@@ -1,21 +1,25 @@
-/* file.h - small files, read whole and replaced whole. */
+/* Reads and replaces small files as a whole. These functions block on disk I/O. */
 #pragma once
 
 #include <stddef.h>
 #include <sys/types.h>
 
-/* Reads up to `size` bytes of `path`. Bytes read, -EFBIG if the file is larger, or a negative errno. */
+/* Reads the file `path` into `buffer`. Returns the number of bytes read, -EFBIG if the file is larger than
+ * `size`, or another negative errno. */
 ssize_t file_read(const char *path, void *buffer, size_t size);
 
-/* Replaces `path` so that after a power cut it holds the old or the new content, never a mixture: writes
- * PATH.new, fsyncs it, renames it, fsyncs the directory. 0, or a negative errno; then `path` is as before. */
+/* Replaces `path` atomically, so that after a power failure the file has either the old or the new content.
+ * Writes PATH.new, syncs it, renames it, and syncs the directory. Returns 0 or a negative errno. After an
+ * error, `path` is unchanged, unless only the final sync of the directory failed. */
 int file_replace(const char *path, const void *bytes, size_t n, mode_t mode);
 
-/* The same for what has to be written on a full disk, too: a second file, PATH.spare, keeps blocks for `room`
- * bytes, is written in place and changes names with `path`. Once it was called while there was room, it needs
- * none any more for up to `room` bytes; where the file system cannot exchange names (NFS) it still may. */
+/* Replaces `path` like file_replace(), but also works on a full disk. A second file, PATH.spare, reserves
+ * blocks for `room` bytes. The new content is written to the spare file in place, and the two files then
+ * exchange names. After one call while the disk had free space, later calls of up to `room` bytes need no
+ * more space. They might still need space if the file system cannot exchange names (NFS). */
 int file_rewrite(const char *path, const void *bytes, size_t n, size_t room, mode_t mode);
 
-/* Writes over what stands there, of the same length (else -EINVAL): needs no room, and is whole after a power
- * cut only if it is less than a sector. */
+/* Overwrites an existing file in place, which needs no free space. Returns 0, -EINVAL if the size of the file
+ * is not `n`, or another negative errno. The write is atomic across a power failure only if it is smaller
+ * than a sector. */
 int file_overwrite(const char *path, const void *bytes, size_t n);

@@ -1,3 +1,4 @@
+/* Reads the clocks, and formats and parses durations in the notation of the configuration file. */
 #include "base/instant.h"
 
 #include <assert.h>
@@ -37,7 +38,8 @@ const char *span_format(span s, char text[static SPAN_TEXT])
 {
         size_t i = 0;
 
-        /* the largest unit that divides exactly; else the largest that fits, with a fraction */
+        /* Use the largest unit that divides the span exactly. If that needs more than four digits, use the
+         * largest unit that fits, with a fraction. */
         while (i < UNITS - 1 && (s.us == 0 || s.us % units[i].us != 0))
                 i++;
         if (s.us != 0 && llabs(s.us / units[i].us) < 10000) {
@@ -68,8 +70,9 @@ int span_parse(const char *text, span *ret_span)
                         continue;
                 double us = number * (double)units[i].us;
                 if (us > 1e15)
-                        return -EINVAL;                  /* thirty years: a typing mistake */
-                *ret_span = (span){(int64_t)(us + 0.5)}; /* not negative: it began with a digit */
+                        return -EINVAL; /* More than thirty years must be a typo. */
+                /* The value is not negative, because the string began with a digit. */
+                *ret_span = (span){(int64_t)(us + 0.5)};
                 return 0;
         }
         return -EINVAL;

@@ -1,9 +1,9 @@
-/* instant.h - instants and spans, told apart by type.
+/* Separate types for points in time (`instant`) and durations (`span`).
  *
- * An instant is a point of CLOCK_BOOTTIME, which goes on through suspend and never steps. A span is the
- * distance between two instants. Both count microseconds in a struct of their own, so that the compiler
- * refuses to add two instants or to take milliseconds for microseconds. Wall-clock time appears only in
- * what people read, never in a decision. */
+ * An instant is a reading of CLOCK_BOOTTIME, which keeps running during suspend and never jumps. A span is
+ * the difference between two instants. Both count microseconds, and each is a distinct struct, so that the
+ * compiler rejects adding two instants or passing milliseconds as microseconds. Wall-clock time is used only
+ * for display, never for a decision. */
 #pragma once
 
 #include <stdbool.h>
@@ -18,10 +18,11 @@ typedef struct {
         int64_t us;
 } span;
 
-#define INSTANT_NEVER    ((instant){INT64_MAX}) /* later than every other instant */
-#define INSTANT_LONG_AGO ((instant){0})         /* the boot itself: nothing has happened yet */
+#define INSTANT_NEVER    ((instant){INT64_MAX}) /* Later than every other instant. */
+#define INSTANT_LONG_AGO ((instant){0}) /* The time of boot; used for events that have not happened yet. */
 #define SPAN_ZERO        ((span){0})
-#define SPAN_FOREVER     ((span){INT64_MAX / 4}) /* longer than any machine runs; adding it does not overflow */
+/* Longer than any uptime, but safe to add without overflow. */
+#define SPAN_FOREVER ((span){INT64_MAX / 4})
 
 static inline span span_us(int64_t us)
 {
@@ -38,7 +39,7 @@ static inline span span_s(int64_t s)
         return (span){s * 1000000};
 }
 
-/* Rounded up, so that a timer set to it never fires early. */
+/* Converts to milliseconds, rounding up so that a timer never fires early. A negative span gives 0. */
 static inline int64_t span_to_ms(span s)
 {
         return s.us <= 0 ? 0 : (s.us + 999) / 1000;
@@ -79,7 +80,7 @@ static inline instant instant_sub(instant t, span s)
         return (instant){t.us - s.us};
 }
 
-/* From a to b: negative if b is the earlier one. */
+/* Returns the time from `a` to `b`, which is negative if `b` is earlier. */
 static inline span span_between(instant a, instant b)
 {
         return (span){b.us - a.us};
@@ -90,7 +91,7 @@ static inline bool instant_before(instant a, instant b)
         return a.us < b.us;
 }
 
-/* "at or after": what has come due. */
+/* Returns true if `now` is at or after `due`. */
 static inline bool instant_reached(instant now, instant due)
 {
         return now.us >= due.us;
@@ -106,14 +107,17 @@ static inline instant instant_max(instant a, instant b)
         return a.us > b.us ? a : b;
 }
 
-/* Reads CLOCK_BOOTTIME now. Only the edge calls this: src/cluster gets its time with each event. */
+/* Returns the current time on CLOCK_BOOTTIME. The cluster state machine (src/cluster) must not call this
+ * function; it receives the time with each event. */
 instant instant_now(void);
-/* By the clock on the wall, which people set: microseconds since 1970. */
+/* Returns the wall-clock time in microseconds since 1970. This clock can be set, and can therefore jump. */
 int64_t wall_now_us(void);
 
-/* Formats a span as a person writes it: "440ms", "1.5s", "10m", "2h". Returns `text`. */
+/* span_format() writes a span in the notation of the configuration file, such as "440ms", "1.5s", "10m" or
+ * "2h", and returns `text`. */
 #define SPAN_TEXT 24
 const char *span_format(span s, char text[static SPAN_TEXT]);
 
-/* Parses NUMBER[.FRACTION](us|ms|s|m|h|d); the unit is required but for 0. 0, or -EINVAL. */
+/* Parses NUMBER[.FRACTION](us|ms|s|m|h|d). The unit is required unless the number is 0. Returns 0 or
+ * -EINVAL. */
 int span_parse(const char *text, span *ret_span);

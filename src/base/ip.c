@@ -1,3 +1,4 @@
+/* Parses, formats and compares IPv4 and IPv6 addresses, and converts them to and from socket addresses. */
 #include "base/ip.h"
 
 #include <arpa/inet.h>
@@ -63,7 +64,7 @@ int ip_parse_endpoint(const char *text, struct ip *ret_ip, uint16_t *ret_port)
         const char *colon = strrchr(text, ':'), *bracket = strrchr(text, ']');
         uint16_t port = 0;
 
-        /* one colon, or one after the bracket, parts the port */
+        /* A colon introduces the port only if it is the only colon or follows the closing bracket. */
         if (colon && ((bracket && colon < bracket) || (!bracket && strchr(text, ':') != colon)))
                 colon = NULL;
         size_t n = colon ? (size_t)(colon - text) : strlen(text);

@@ -1,3 +1,4 @@
+/* Writes log messages to standard error or syslog, and buffers them while the receiver is not reading. */
 #include "base/log.h"
 
 #include "base/text.h"
@@ -16,17 +17,17 @@
 #define LINE_MAX_BYTES 1024
 #define KEPT_BYTES     32768
 
-/* The one global of the project: where the process writes its log. */
+/* The log destination and buffer of this process. */
 static struct {
         const char *name;
         bool to_stderr;
         bool journal;
         enum log_level most;
-        bool opened;      /* by a program that waits for nobody */
-        atomic_flag busy; /* a thread is at what follows */
-        unsigned lost;    /* lines for which there was no room here either */
+        bool opened;      /* log_open() was called, so logging must not block. */
+        atomic_flag busy; /* Set while a thread uses the fields below. */
+        unsigned lost;    /* The number of messages dropped because `kept` was full. */
         size_t n;
-        char kept[KEPT_BYTES]; /* lines that nobody took yet: level, text, '\n' */
+        char kept[KEPT_BYTES]; /* Buffered messages, each as a level digit, the text and '\n'. */
 } sink = {.name = "haven", .to_stderr = true, .most = LOG_LEVEL_INFO, .busy = ATOMIC_FLAG_INIT};
 
 static const int priority[] = {LOG_ERR, LOG_WARNING, LOG_INFO, LOG_DEBUG};
@@ -43,7 +44,7 @@ void log_open(const char *name, bool to_stderr, enum log_level most)
                 openlog(name, LOG_PID | LOG_NDELAY, LOG_DAEMON);
 }
 
-/* As it is to stand there; syslog() has its own time stamp. */
+/* Formats a complete log line. Lines for syslog get no prefix, because syslog() adds its own timestamp. */
 __attribute__((format(printf, 3, 0))) static void make_line(enum log_level level,
                                                             char line[static LINE_MAX_BYTES],
                                                             const char *format, va_list args)
@@ -63,7 +64,7 @@ __attribute__((format(printf, 3, 0))) static void make_line(enum log_level level
         }
         vsnprintf(line + n, LINE_MAX_BYTES - n, format, args);
         text_cut(line);
-        text_clean(line); /* one entry, whatever was put into it */
+        text_clean(line); /* Keep the message on one line, whatever the arguments contained. */
 }
 
 static void write_line(enum log_level level, const char *line)
@@ -78,10 +79,12 @@ static bool takes_more(int fd)
 {
         struct pollfd to = {.fd = fd, .events = POLLOUT};
 
-        return poll(&to, 1, 0) != 0; /* what is wrong with it is seen when it is written to */
+        /* An error also counts as ready; the write will then fail without blocking. */
+        return poll(&to, 1, 0) != 0;
 }
 
-/* Who writes logs may stand still with its disk. Asked by a socket of our own, as syslog() shows none. */
+/* Returns true if a message can be written without blocking. The log daemon can hang when its disk hangs.
+ * syslog() does not expose its socket, so this function tests /dev/log with a separate one. */
 static bool is_room(void)
 {
         const struct sockaddr_un to = {.sun_family = AF_UNIX, .sun_path = "/dev/log"};
@@ -109,7 +112,7 @@ static void keep(enum log_level level, const char *line)
         sink.n += n + 2;
 }
 
-/* What was kept, in its order. False: there is no room for more. */
+/* Writes the buffered messages in order. Returns false if the receiver cannot accept another message. */
 static bool write_kept(void)
 {
         char *at = sink.kept, *end = sink.kept + sink.n;
@@ -153,7 +156,9 @@ void log_line_va(enum log_level level, const char *format, va_list args)
         make_line(level, line, format, args);
         if (!sink.opened) {
                 write_line(level, line);
-        } else if (atomic_flag_test_and_set(&sink.busy)) { /* another thread has a line, too */
+        } else if (
+                atomic_flag_test_and_set(
+                        &sink.busy)) { /* Another thread is using the buffer, so write the message directly or drop it. */
                 if (is_room())
                         write_line(level, line);
         } else {

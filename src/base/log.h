@@ -1,7 +1,8 @@
-/* log.h - lines for a reader at 3 am: subject first, then what, the evidence, the consequence.
+/* Logging to standard error or syslog. Write each message for an operator who is handling an incident: name
+ * the subject first, then the event, the evidence and the consequence.
  *
- * Rooms return errors; the one who knows the purpose logs, once. Level info alone tells the cluster's story.
- */
+ * Lower-level modules return errors. The caller that knows the purpose of the operation logs the error, once.
+ * The messages up to level info must be enough to follow what happened in the cluster. */
 #pragma once
 
 #include <stdarg.h>
@@ -9,11 +10,14 @@
 
 enum log_level { LOG_LEVEL_ERROR, LOG_LEVEL_WARNING, LOG_LEVEL_INFO, LOG_LEVEL_DEBUG };
 
-/* Where lines go. With `to_stderr` they go to standard error, with a time stamp unless the journal reads it
- * there (JOURNAL_STREAM); otherwise to syslog. `name` must stay valid. From then on nothing waits for who takes
- * them: a line that finds no room is kept, as far as there is room for that, and written before the next. */
+/* Selects the destination of the log. With `to_stderr`, messages go to standard error, with a timestamp
+ * unless standard error is connected to the journal (JOURNAL_STREAM). Otherwise they go to syslog. `most` is
+ * the most verbose level that is logged, and `name` must remain valid.
+ *
+ * After this call, logging does not wait for the receiver. A message that cannot be written immediately is
+ * buffered and written before the next one. If the buffer is full, the message is dropped. */
 void log_open(const char *name, bool to_stderr, enum log_level most);
-/* Writes what was kept, if there is room by now. */
+/* Writes buffered messages if the receiver accepts data again. */
 void log_go_on(void);
 void log_line(enum log_level level, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void log_line_va(enum log_level level, const char *format, va_list args)

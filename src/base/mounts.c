@@ -1,3 +1,4 @@
+/* Parses /proc/PID/mountinfo into a table, and finds mounts by mount point or device. */
 #include "base/mounts.h"
 
 #include <errno.h>
@@ -43,7 +44,8 @@ static char *read_text(const char *path, int *ret_error)
         return text;
 }
 
-/* Blanks, tabs, line ends and backslashes stand there as \040. In place. */
+/* Decodes octal escapes such as \040 in place. The kernel uses them for spaces, tabs, newlines and
+ * backslashes. */
 static char *unescape(char *text)
 {
         char *to = text;
@@ -59,7 +61,8 @@ static char *unescape(char *text)
         return text;
 }
 
-/* "36 35 98:0 /mnt1 /mnt2 rw,noatime master:1 - ext3 /dev/root rw,errors=continue" */
+/* Parses one line of mountinfo, for example:
+ *   36 35 98:0 /mnt1 /mnt2 rw,noatime master:1 - ext3 /dev/root rw,errors=continue */
 static bool read_line(char *line, struct mount_entry *e)
 {
         char *word[6], *rest = line, *after;

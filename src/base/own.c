@@ -1,3 +1,5 @@
+/* Searches for one of haven's helper programs in the installation directory, and then in the directories of a
+ * build tree. */
 #include "base/own.h"
 
 #include "base/text.h"
@@ -6,7 +8,7 @@
 #include <stdio.h>
 #include <unistd.h>
 
-/* the rooms of src/ in which Meson builds programs */
+/* The modules of src/ in which Meson builds programs. */
 static const char *const rooms[] = {"main",    "admin",  "agent", "cli", "data",
                                     "gluster", "mirror", "mount", "nfs", "web"};
 

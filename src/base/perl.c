@@ -1,3 +1,4 @@
+/* Compiles and matches Perl-compatible regular expressions with PCRE2, within fixed resource limits. */
 #include "base/perl.h"
 
 #define PCRE2_CODE_UNIT_WIDTH 8
@@ -7,11 +8,12 @@
 #include <stdio.h>
 #include <string.h>
 
-/* A page of a megabyte is gone through; what goes back again and again ends after some ten milliseconds. */
+/* This limit is enough to search a page of one megabyte, but stops excessive backtracking after some tens of
+ * milliseconds. */
 #define STEPS_MAX  2000000
-#define MEMORY_MAX 65536 /* KiB */
+#define MEMORY_MAX 65536 /* In KiB. */
 
-/* struct perl is PCRE2's code itself. */
+/* A `struct perl *` is only a cast of PCRE2's pointer to the compiled pattern. */
 static pcre2_code *code_of(const struct perl *p)
 {
         return (pcre2_code *)(void *)p;
@@ -47,7 +49,8 @@ struct perl *perl_new(const char *expect, char *why, size_t why_size)
                 return NULL;
         }
         pcre2_set_newline(context, PCRE2_NEWLINE_LF);
-        /* what is no UTF-8 on a page matches nothing, and the rest of it is still looked at */
+        /* With these options, invalid UTF-8 in the subject matches nothing, but the rest of the subject is
+         * still searched. */
         const uint32_t letters = PCRE2_UTF | PCRE2_UCP | PCRE2_MATCH_INVALID_UTF;
         pcre2_code *code =
                 pcre2_compile((PCRE2_SPTR)perl_text(expect), PCRE2_ZERO_TERMINATED,

@@ -1,22 +1,26 @@
-/* perl.h - Perl's regular expressions, read by PCRE2, with as many steps and as much memory as a checker has to
- * spare. */
+/* Perl-compatible regular expressions (PCRE2) for health checks. Matching is limited in steps and memory, so
+ * that one expression cannot stall the checker. */
 #pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
 
-/* A check's `expect` that begins so is Perl's; all others are extended ones, regex(7). */
+/* The prefix that marks a check's `expect` setting as a Perl expression. Without the prefix, the setting is a
+ * POSIX extended expression (regex(7)). */
 #define PERL_MARK "(*PERL)"
-/* The same byte by byte, as Perl has it in files of ldirectord, and not letter by letter. */
+/* The prefix for a Perl expression that matches bytes instead of UTF-8 characters, as expressions in
+ * ldirectord's configuration files do. */
 #define PERL_MARK_BYTES PERL_MARK "(*BYTES)"
 
 struct perl;
 
 bool perl_is(const char *expect);
-/* Without its marks, for people. */
+/* Returns the expression without its prefixes, for display. */
 const char *perl_text(const char *expect);
-/* Of the expression behind the mark. NULL: it is none, and `why` says what is wrong with it. */
+/* Compiles an expression that begins with PERL_MARK. Returns NULL and writes an error message to `why` if the
+ * expression is invalid. */
 struct perl *perl_new(const char *expect, char *why, size_t why_size);
 void perl_free(struct perl *p);
-/* Whether `n` bytes hold a match. None that takes more steps than there are. */
+/* Returns true if the `n` bytes contain a match. An attempt that exceeds the step or memory limit counts as
+ * no match. */
 bool perl_matches(const struct perl *p, const char *bytes, size_t n);

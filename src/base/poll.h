@@ -1,17 +1,17 @@
-/* poll.h - a watch on a socket that outlives the socket's errors.
+/* Keeps a libuv poll handle active after an error on its socket.
  *
- * When a descriptor reports an error (POLLERR), libuv stops watching it and calls back once with a negative
- * status. For many sockets that is no end: a netlink socket that was overrun, a packet socket whose interface
- * was down, a datagram socket whose packet nobody wanted are as good as before. */
+ * When a descriptor reports an error (POLLERR), libuv stops polling it and invokes the callback once with a
+ * negative status. Many sockets remain usable after such an error: a netlink socket after an overrun, a
+ * packet socket whose interface was down, or a datagram socket whose packet was rejected. */
 #pragma once
 
 #include <stddef.h>
 #include <sys/socket.h>
 #include <uv.h>
 
-/* To be called in the callback with what it was given: goes on where libuv has stopped. Does nothing for one
- * that was closed meanwhile. An error queue (IP_RECVERR) must have been read before, else the error is back
- * at once. */
+/* Restarts polling if libuv has stopped it because of an error. Call this function from the poll callback,
+ * with the callback's `poll` and `status`. It does nothing if the handle is being closed. If the socket has
+ * an error queue (IP_RECVERR), read the queue first, or the error is reported again immediately. */
 static inline void poll_go_on(uv_poll_t *poll, int status, int events, uv_poll_cb callback)
 {
         socklen_t size = sizeof(int);
@@ -20,6 +20,6 @@ static inline void poll_go_on(uv_poll_t *poll, int status, int events, uv_poll_c
 
         if (status >= 0 || uv_is_closing((uv_handle_t *)poll) || uv_fileno((uv_handle_t *)poll, &fd) < 0)
                 return;
-        getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size); /* reading takes it off the socket */
+        getsockopt(fd, SOL_SOCKET, SO_ERROR, &error, &size); /* Reading SO_ERROR clears the pending error. */
         uv_poll_start(poll, events, callback);
 }

@@ -1,3 +1,5 @@
+/* Determines why a privileged operation failed (a missing capability, a user namespace or a security policy),
+ * and describes the remedy. */
 #include "base/privilege.h"
 
 #include "base/file.h"
@@ -12,7 +14,7 @@
 
 #define INITIAL_USER_NAMESPACE 0xEFFFFFFDU /* PROC_USER_INIT_INO, include/linux/proc_ns.h */
 
-/* Without the CAP_ prefix, as container runtimes spell them. */
+/* Capability names without the CAP_ prefix, as container runtimes spell them. */
 static const char *const names[] = {
         [CAP_CHOWN] = "CHOWN",
         [CAP_KILL] = "KILL",

@@ -1,6 +1,6 @@
-/* privilege.h - the capabilities of this process, and messages that explain a missing one.
+/* Queries the capabilities of this process, and formats messages that explain a missing one.
  *
- * A capability in the effective set does not always count: in a user namespace it applies only to the
+ * A capability in the effective set does not always take effect: in a user namespace it applies only to the
  * resources that the namespace owns. Callers therefore attempt the operation, and use this module to explain
  * a failure. */
 #pragma once
@@ -10,10 +10,11 @@
 
 #define PRIVILEGE_TEXT 192
 
-/* Whether the capability (CAP_*) is in the effective set. */
+/* Returns true if the capability (CAP_*) is in the effective set. */
 bool privilege_has(int capability);
 
-/* Whether this process runs outside the initial user namespace, as in unprivileged LXC or rootless Podman. */
+/* Returns true if this process runs outside the initial user namespace, as in unprivileged LXC or rootless
+ * Podman. */
 bool privilege_in_user_namespace(void);
 
 /* Formats the cause and the remedy for an operation that requires `capability` and failed with `error`, a

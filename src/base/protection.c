@@ -1,3 +1,5 @@
+/* Locks memory, sets real-time priority and checks capabilities for the supervisor and haven-core, and
+ * composes the warnings for protections that are unavailable. */
 #include "base/protection.h"
 
 #include "base/file.h"
@@ -53,9 +55,10 @@ static void note(struct protections *p, enum protection which, const char *cause
                     catalog[which].title, catalog[which].consequence, cause);
 }
 
-/* The kernel honors CAP_IPC_LOCK only in the initial user namespace, and a security module can deny it, so
- * the effective set proves nothing. With a limit of zero, mlock(2) succeeds only if the capability counts.
- * The system calls are made directly because sanitizers replace mlock(3) with a stub that always succeeds. */
+/* Returns true if this process can lock memory beyond RLIMIT_MEMLOCK. The kernel honors CAP_IPC_LOCK only in
+ * the initial user namespace, and a security module can deny it, so the effective set proves nothing. With a
+ * limit of zero, mlock(2) succeeds only if the capability takes effect. The system calls are made directly
+ * because sanitizers replace mlock(3) with a stub that always succeeds. */
 static bool limit_is_waived(const struct rlimit *limit)
 {
         const struct rlimit zero = {.rlim_cur = 0, .rlim_max = limit->rlim_max};
@@ -105,7 +108,8 @@ int protection_lock_memory(struct protections *p)
 
         getrlimit(RLIMIT_MEMLOCK, &limit);
         if (limit.rlim_cur != RLIM_INFINITY && !limit_is_waived(&limit)) {
-                /* MCL_CURRENT alone is not safe either: a locked stack cannot grow beyond the limit. */
+                /* Do not call mlockall(), not even with MCL_CURRENT alone: a locked stack cannot grow beyond
+                 * the limit. */
                 dl_iterate_phdr(lock_object, NULL);
                 note_memory_limit(p, limit.rlim_cur);
                 return 0;
@@ -182,7 +186,7 @@ void protection_check_capabilities(struct protections *p)
 
         check_capability(p, PROTECTION_NETWORK_ADMIN, CAP_NET_ADMIN);
         check_capability(p, PROTECTION_PID_NAMESPACE, CAP_SYS_ADMIN);
-        if (geteuid() != 0) /* helpers then keep the user of havend */
+        if (geteuid() != 0) /* If havend is not root, its helpers do not switch users. */
                 return;
         check_capability(p, PROTECTION_BOUNDING_SET, CAP_SETPCAP);
         check_capability(p, PROTECTION_SIGNALS, CAP_KILL);
@@ -194,7 +198,8 @@ void protection_check_supervisor(struct protections *p, pid_t supervisor)
 {
         char path[48], adjustment[16] = "";
 
-        /* The supervisor has the higher priority, so RLIMIT_RTPRIO may admit only the core. */
+        /* The supervisor uses a higher priority than haven-core, so RLIMIT_RTPRIO might permit real-time
+         * scheduling only for haven-core. */
         if (!p->unavailable[PROTECTION_REALTIME][0] &&
             (sched_getscheduler(supervisor) & ~SCHED_RESET_ON_FORK) != SCHED_RR)
                 note_realtime(p, -EPERM);

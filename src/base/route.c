@@ -1,3 +1,4 @@
+/* Parses and formats the routes of an `address` section. The syntax is a subset of that of `ip route`. */
 #include "base/route.h"
 
 #include "base/text.h"
@@ -30,7 +31,7 @@ static int parse_network(const char *text, struct route *r, char *why, size_t si
         char ip[IP_TEXT];
 
         if (strcmp(text, "default") == 0)
-                return 0; /* of the gateway's family */
+                return 0; /* A default route gets its address family from the gateway. */
         if (ip_parse_prefix(text, &r->to, &r->bits) < 0)
                 return wrong(
                         why, size,
@@ -45,7 +46,8 @@ static int parse_network(const char *text, struct route *r, char *why, size_t si
         return 0;
 }
 
-/* What `ip route` has beside these follows from the address, or stands in a word of its own. */
+/* Returns the error message for an unsupported keyword. The other keywords of `ip route` are either implied
+ * by the virtual IP or have a setting of their own. */
 static const char *reason_not(const char *word)
 {
         if (strcmp(word, "dev") == 0)

@@ -1,5 +1,5 @@
-/* route.h - a way to a network, as people write it: "default via 10.0.0.1", "10.9.0.0/16 via 10.0.0.254
- * metric 50". */
+/* Parses and formats routes in the notation of the configuration file, such as "default via 10.0.0.1" or
+ * "10.9.0.0/16 via 10.0.0.254 metric 50". */
 #pragma once
 
 #include "base/ip.h"
@@ -7,14 +7,15 @@
 #include <stddef.h>
 
 struct route {
-        struct ip to; /* the network; all zero for "default" */
+        struct ip to; /* The destination network; all zero for "default". */
         uint8_t bits;
-        struct ip via;   /* no family: neighbours, who need no gateway */
-        uint32_t metric; /* the smaller one is taken; 0: the first of all */
+        struct ip via;   /* The gateway; the family is 0 for a directly connected network. */
+        uint32_t metric; /* The route with the lowest metric is preferred; 0 comes first. */
 };
 
 #define ROUTE_TEXT (2 * IP_TEXT + 32)
 
-/* 0; or -EINVAL, and `why` continues a sentence that begins with the text. */
+/* Parses a route. Returns 0, or -EINVAL with a message in `why`. The message continues a sentence whose
+ * subject is `text`, for example "is too long". */
 int route_parse(const char *text, struct route *ret_route, char *why, size_t size);
 const char *route_format(const struct route *r, char text[static ROUTE_TEXT]);

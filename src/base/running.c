@@ -1,3 +1,4 @@
+/* Reads the start time of a process from /proc, and whether a cgroup is populated from cgroup.events. */
 #include "base/running.h"
 
 #include "base/file.h"
@@ -20,7 +21,7 @@ unsigned long long process_started(pid_t pid)
         if (n <= 0)
                 return 0;
         text[n] = '\0';
-        char *at = strrchr(text, ')'); /* the name before it may hold anything */
+        char *at = strrchr(text, ')'); /* Skip the command name, which can contain any character. */
         for (int field = 2; at && field < 22; field++)
                 at = strchr(at + 1, ' ');
         return at && sscanf(at, "%llu", &ticks) == 1 ? ticks : 0;
@@ -36,7 +37,8 @@ bool cgroup_populated(const char *path)
                 return true;
         ssize_t n = file_read(events, text, sizeof(text) - 1);
         if (n < 0)
-                return n != -ENOENT && n != -ENODEV; /* ENODEV: removed while it was read */
+                /* ENODEV means that the cgroup was removed during the read. */
+                return n != -ENOENT && n != -ENODEV;
         text[n] = '\0';
         return !strstr(text, "populated 0");
 }

@@ -1,14 +1,15 @@
-/* running.h - what the kernel says of processes and control groups. */
+/* Asks the kernel whether a process, or any process in a cgroup, is still running. */
 #pragma once
 
 #include <stdbool.h>
 #include <sys/types.h>
 
-/* When the process started, in ticks since the boot (proc(5), /proc/PID/stat, field 22): with its number,
- * which process it is. 0: it is gone. */
+/* Returns the start time of a process in clock ticks since boot (field 22 of /proc/PID/stat, see proc(5)), or
+ * 0 if the process does not exist. The PID and the start time together identify a process even if PIDs are
+ * reused. */
 unsigned long long process_started(pid_t pid);
 
-/* Whether any process is in the cgroup of that directory or below (cgroups(7), cgroup.events). One that is
- * not there has none, nor has "". Where the kernel does not say, true: what may still run is not taken for
- * ended. */
+/* Returns true if the cgroup directory `path` or a cgroup below it contains a process (cgroup.events, see
+ * cgroups(7)). Returns false if `path` is "" or does not exist. Returns true if the state cannot be read, so
+ * that processes that might still be running are never assumed to have exited. */
 bool cgroup_populated(const char *path);

@@ -1,3 +1,4 @@
+/* Validates the contents of a password or token file and extracts its first line. */
 #include "base/secret.h"
 
 #include "base/encoding.h"

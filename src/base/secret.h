@@ -1,9 +1,11 @@
-/* secret.h - a password or token in a file of its own: the first line, in whatever form an editor saved it.
- */
+/* Extracts a password or token from the contents of a secret file. The secret is the first line, regardless
+ * of the byte-order mark and line ending that an editor has added. */
 #pragma once
 
 #include <stddef.h>
 
-/* `text` has room for `size` bytes, and `n` of them, fewer than `size`, were read from such a file. Leaves
- * its first line there, without byte-order mark and line end. NULL, or what is wrong: "has no first line". */
+/* Reduces `text` to its first line, without byte-order mark and line ending. `text` is a buffer of `size`
+ * bytes that holds `n` bytes of the file, and `n` must be less than `size`. Returns NULL on success.
+ * Otherwise returns an error message that continues a sentence about the file, such as "is encoded in UTF-16;
+ * save it as UTF-8". */
 const char *secret_line(char *text, size_t n, size_t size);

@@ -1,3 +1,4 @@
+/* Copies, truncates, sanitizes and validates UTF-8 strings. */
 #include "base/text.h"
 
 #include <assert.h>
@@ -5,7 +6,8 @@
 #include <stdarg.h>
 #include <string.h>
 
-/* Bytes of the character that begins so; 0: none does. */
+/* Returns the length of the UTF-8 character that begins with the byte `first`, or 0 if no character begins
+ * with that byte. */
 static size_t length_of(unsigned char first)
 {
         if (first < 0x80)
@@ -17,20 +19,21 @@ static size_t length_of(unsigned char first)
         return first >= 0xf0 && first <= 0xf4 ? 4 : 0;
 }
 
-/* Bytes of the character at `s`; 0: it is no UTF-8 (RFC 3629, the table of its section 4). */
+/* Returns the length of the character at `s`, or 0 if it is not valid UTF-8 (RFC 3629, section 4). */
 static size_t character(const unsigned char *s)
 {
         size_t n = length_of(s[0]);
 
         for (size_t i = 1; i < n; i++)
-                if ((s[i] & 0xc0) != 0x80) /* the end of the string is none either */
+                if ((s[i] & 0xc0) != 0x80) /* The terminating NUL also fails this test. */
                         return 0;
         bool wrong = (s[0] == 0xe0 && s[1] < 0xa0) || (s[0] == 0xed && s[1] > 0x9f) ||
                      (s[0] == 0xf0 && s[1] < 0x90) || (s[0] == 0xf4 && s[1] > 0x8f);
         return wrong ? 0 : n;
 }
 
-/* What stands for the character of `n` bytes at `s`; '\0': itself. */
+/* Returns the replacement for the character of `n` bytes at `s`, or '\0' if the character is safe. `n` is 0
+ * for an invalid byte. */
 static char instead(const unsigned char *s, size_t n)
 {
         if (n == 0)
@@ -41,11 +44,11 @@ static char instead(const unsigned char *s, size_t n)
                 return s[0] == '\n' || s[0] == '\r' || s[0] == '\t' ? ' ' : '?';
         }
         if (s[0] == 0xc2 && s[1] < 0xa0)
-                return '?'; /* U+0080..9F */
+                return '?'; /* The control characters U+0080 to U+009F. */
         if (s[0] != 0xe2)
                 return '\0';
         if (s[1] == 0x80 && (s[2] == 0xa8 || s[2] == 0xa9))
-                return ' '; /* U+2028, 2029: ends of lines */
+                return ' '; /* The line and paragraph separators U+2028 and U+2029. */
         return (s[1] == 0x80 && s[2] >= 0xaa && s[2] <= 0xae) ||
                                (s[1] == 0x81 && s[2] >= 0xa6 && s[2] <= 0xa9)
                        ? '?'

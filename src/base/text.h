@@ -1,8 +1,8 @@
-/* text.h - the few things about strings that every room needs.
+/* String functions that all modules use.
  *
- * What people and other programs write is made safe once, where it comes in: text_clean(). From there on it
- * is UTF-8 on one line that drives no terminal and forges no entry, and it is only ever cut between
- * characters: text_copy(), text_format(). */
+ * Text from users and other programs is sanitized once, on input, with text_clean(). After that it is a
+ * single line of valid UTF-8, which can neither control a terminal nor forge a log entry. text_copy() and
+ * text_format() keep it valid, because they truncate only between characters. */
 #pragma once
 
 #include <stdbool.h>
@@ -12,28 +12,32 @@
 
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 
-/* Copies as much as fits, in whole characters, and always ends the string. False if something was cut. */
+/* Copies as many whole characters as fit, and always NUL-terminates `to`. Returns false if the string was
+ * truncated. */
 bool text_copy(char *to, size_t size, const char *from);
-/* snprintf(3) that cuts between characters. Returns the bytes that stand there, without the end: always less
- * than `size`. `size` must not be 0. */
+/* Works like snprintf(3), but truncates between characters. Returns the length of the resulting string, which
+ * is always less than `size`. `size` must not be 0. */
 size_t text_format(char *to, size_t size, const char *format, ...) __attribute__((format(printf, 3, 4)));
-/* Takes away the character at the end that a cut by bytes has left unfinished. */
+/* Removes an incomplete UTF-8 character from the end of a string that was truncated at a byte limit. */
 void text_cut(char *text);
 
-/* Makes foreign text safe, in place; it never grows. What is no UTF-8 becomes '?', each such byte alone; so
- * do control characters and the marks that turn the direction of writing (U+202A..E, U+2066..9); line ends
- * and tabs become blanks. Returns `text`. */
+/* Sanitizes untrusted text in place, and returns `text`. The string never grows. Each invalid UTF-8 byte
+ * becomes '?', as do control characters and bidirectional formatting characters (U+202A to U+202E, U+2066 to
+ * U+2069). Line breaks and tabs become spaces. */
 char *text_clean(char *text);
-/* Whether text_clean() would leave it as it is: for what is refused rather than changed. */
+/* Returns true if text_clean() would not change the string. Use this function for input that must be rejected
+ * instead of altered. */
 bool text_is_clean(const char *text);
-/* Prints it as text_clean() would make it: for what another program answers. */
+/* Prints the string as text_clean() would sanitize it. Use this function for the output of other programs. */
 void text_print(FILE *to, const char *text);
 
-/* Whether a list such as "rw,noatime" has the word. */
+/* Returns true if a comma-separated list such as "rw,noatime" contains `word`. */
 bool text_has_word(const char *list, const char *word);
 
-/* A name of a node, group, cluster or resource: letters, digits, '.', '_', '-', not starting with a sign. */
+/* Returns true if the string is a valid name for a node, group, cluster or resource. A name consists of
+ * letters, digits, '.', '_' and '-', and begins with a letter or digit. */
 bool text_is_name(const char *text);
 
-/* FNV-1a, 32 bits: the identity under which a name travels. Stable across machines and releases. */
+/* Returns the 32-bit FNV-1a hash of a name, which identifies the name in network messages. The hash is stable
+ * across machines and releases. */
 uint32_t text_id(const char *text);
