@@ -1,3 +1,5 @@
+/* Resolves user and group names with the reentrant name service functions, and changes the credentials of the
+ * process. */
 #include "child/account.h"
 
 #include "base/text.h"
@@ -10,7 +12,8 @@
 #include <unistd.h>
 
 #define ENTRY_SIZE_MIN ((size_t)4096)
-#define ENTRY_SIZE_MAX ((size_t)16 * 1024 * 1024) /* a group's entry lists all of its members */
+/* Large, because a group's entry lists all of its members. */
+#define ENTRY_SIZE_MAX ((size_t)16 * 1024 * 1024)
 #define NOT_FOUND      (-1)
 
 /* Returns 0, NOT_FOUND or an errno. */

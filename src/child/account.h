@@ -1,4 +1,4 @@
-/* account.h - the user and group that a configuration names as USER or USER:GROUP. */
+/* Looks up the account that a setting names as USER or USER:GROUP, and switches a process to that account. */
 #pragma once
 
 #include <limits.h>
@@ -11,13 +11,14 @@
 struct named_account {
         char user[ACCOUNT_NAME_SIZE];
         uid_t uid;
-        gid_t gid; /* GROUP, or else the user's primary group */
+        gid_t gid; /* GROUP if it is given, otherwise the user's primary group. */
         char home[PATH_MAX];
 };
 
-/* Asks the name service, which may block. Thread-safe. On failure, returns false with the cause in `error`. */
+/* Looks up USER or USER:GROUP through the name service, which can block. Thread-safe. On failure, returns
+ * false with the cause in `error`. */
 bool account_find(const char *name, struct named_account *ret_account, char error[static ACCOUNT_ERROR]);
 
-/* Switches this process permanently to the account, with the user's supplementary groups. A process that is not root can
- * only remain what it is. 0 or a negative errno. */
+/* Switches this process permanently to the account, with the user's supplementary groups. If the process is
+ * not root, the call succeeds only if it already has this user and group. Returns 0 or a negative errno. */
 int account_enter(const struct named_account *account);

@@ -1,3 +1,5 @@
+/* Implements a worker thread that exchanges requests and completions with the libuv event loop through two
+ * eventfds. */
 #include "child/beside.h"
 
 #include <assert.h>
@@ -12,10 +14,10 @@ struct beside {
         struct beside_setup setup;
         pthread_t thread;
         int ask, answer;
-        uv_poll_t *poll; /* freed when libuv has closed it */
+        uv_poll_t *poll; /* Freed after libuv has closed the handle. */
         bool busy, end;
-        void (*release)(void *user); /* nobody waits for it any more, */
-        bool left;                   /* and all that is here is the thread's */
+        void (*release)(void *user); /* Set once the owner has called beside_leave(). */
+        bool left;                   /* The thread is detached and must free this struct. */
 };
 
 static void signal_eventfd(int fd)
@@ -69,7 +71,7 @@ static void on_closed(uv_handle_t *handle)
         free(handle);
 }
 
-/* With the eventfds open: begins to listen, then the thread. */
+/* Creates the poll handle and starts the thread. Both eventfds must be open. */
 static int begin(struct beside *b)
 {
         int error;
@@ -135,7 +137,7 @@ void beside_leave(struct beside *b, void (*release)(void *user))
         uv_close((uv_handle_t *)b->poll, on_closed);
         pthread_detach(b->thread);
         b->end = b->left = true;
-        signal_eventfd(b->ask); /* the last that we may do with it */
+        signal_eventfd(b->ask); /* The thread can free `b` at any time after this call. */
         release(user);
 }
 

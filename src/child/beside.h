@@ -1,11 +1,13 @@
-/* beside.h - a thread beside the loop that does one thing whenever it is asked, so that a slow disk delays no
- * heartbeat.
+/* A worker thread that runs one fixed function on request, so that a slow disk cannot block the event loop
+ * and delay heartbeats.
  *
- * A thread of our own, asked and answering by eventfd, instead of libuv's pool: libuv wakes its loop by a
- * flag on which the loop spins while a worker is in the midst of setting it. Our loop has real-time priority;
- * preempting such a worker on its own processor it would spin until the kernel throttles it, for a second.
+ * Each worker is a dedicated thread that receives requests and reports completion through eventfds. libuv's
+ * thread pool is unsuitable, because the event loop spins on a wakeup flag while a pool thread is setting it.
+ * haven-core's loop has real-time priority. If the loop preempted that pool thread on the same CPU, it would
+ * spin for a second, until the kernel throttles it.
  *
- * What the work reads and writes belongs to the thread while beside_busy(), and to the loop otherwise. */
+ * The data that the work function uses belongs to the worker thread while beside_busy() is true, and to the
+ * event loop otherwise. Call all functions of this module from the event loop. */
 #pragma once
 
 #include <stdbool.h>
@@ -15,21 +17,24 @@ struct beside;
 
 struct beside_setup {
         uv_loop_t *loop;
-        int policy, priority; /* of sched_setscheduler(2), where permitted */
+        int policy, priority; /* For sched_setscheduler(2); applied if permitted. */
         void (*work)(void *user);
-        void (*on_done)(void *user); /* from the loop: it is done, and another may be asked for */
+        /* Called in the event loop after `work` has returned; may request another run. */
+        void (*on_done)(void *user);
         void *user;
 };
 
-/* 0 or a negative errno. */
+/* Starts the worker thread. Returns 0 or a negative errno. */
 int beside_new(const struct beside_setup *setup, struct beside **ret_beside);
-/* Waits for the work under way, and ends the thread. The loop must turn once more. False: what was asked for
- * last may not have been begun. */
+/* Waits for the work in progress, terminates the thread and frees `b`, which may be NULL. The event loop must
+ * run once more to release a handle. Returns false if a request was outstanding; that request might not have
+ * been carried out. */
 bool beside_free(struct beside *b);
-/* Waits for nothing, as what is under way may hang: on_done() is not called any more. What the setup's `user` points
- * to is given to `release` in the loop, once the thread is through with it. */
+/* Abandons the worker without waiting, because the work in progress might hang. `on_done` is not called
+ * again. As soon as the thread no longer uses the `user` pointer of the setup, `release` is called with that
+ * pointer in the event loop. */
 void beside_leave(struct beside *b, void (*release)(void *user));
 
 bool beside_busy(const struct beside *b);
-/* Not while it is busy. */
+/* Requests one run of the work function. Must not be called while beside_busy() is true. */
 void beside_ask(struct beside *b);

@@ -1,3 +1,5 @@
+/* Creates a child process with clone(CLONE_VM | CLONE_VFORK) from a short-lived thread, so that only that
+ * thread waits for execve(). */
 #include "child/birth.h"
 
 #include "child/ordinary.h"
@@ -14,12 +16,12 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#define STACK       ((size_t)256 * 1024) /* only what is touched of it is memory */
-#define CHILD_STACK ((size_t)32 * 1024)  /* a part of that */
+#define STACK       ((size_t)256 * 1024) /* The thread's stack; only touched pages use memory. */
+#define CHILD_STACK ((size_t)32 * 1024)  /* The child's stack, which is part of STACK. */
 
 struct birth {
-        atomic_int users; /* the loop, and the thread until the program runs */
-        atomic_int pid;   /* or a negative errno */
+        atomic_int users; /* The reference count: the event loop, and the thread until execve(). */
+        atomic_int pid;   /* The child's PID, or a negative errno. */
         atomic_int error;
         int event;
         int fd[ORDINARY_DESCRIPTORS];
@@ -27,7 +29,7 @@ struct birth {
         char **argv, **environment;
 };
 
-/* The texts behind their pointers, in one piece. */
+/* Copies a NULL-terminated array of strings into a single allocation. Returns NULL if memory runs out. */
 static char **copy_texts(char *const *text)
 {
         size_t count = 0, size = 0;
@@ -72,14 +74,15 @@ static void tell(struct birth *b, int pid)
         eventfd_write(b->event, 1);
 }
 
-/* The new process, in our memory until it has its own. */
+/* Runs in the new process, which shares the parent's memory until execve(). */
 static int become(void *argument)
 {
         struct birth *b = argument;
         int fd[ORDINARY_DESCRIPTORS];
         size_t count = b->count;
 
-        memcpy(fd, b->fd, sizeof(fd)); /* the loop closes its own when it is told */
+        /* Copy the descriptors first, because the event loop closes them and resets `count` after tell(). */
+        memcpy(fd, b->fd, sizeof(fd));
         tell(b, getpid());
         ordinary_become(false);
         if (ordinary_descriptors(fd, count))
@@ -93,7 +96,8 @@ static void *bear(void *argument)
         struct birth *b = argument;
         _Alignas(16) char stack[CHILD_STACK];
 
-        /* as vfork(2), with a stack of its own; it returns when the program runs */
+        /* Like vfork(2), but with a separate stack. The call returns when the child has executed the program
+         * or exited. */
         if (clone(become, stack + sizeof(stack), CLONE_VM | CLONE_VFORK | SIGCHLD, b) == -1)
                 tell(b, -errno);
         birth_forget(b);
@@ -111,7 +115,8 @@ static int start_thread(struct birth *b)
                 return -error;
         pthread_attr_setdetachstate(&attributes, PTHREAD_CREATE_DETACHED);
         pthread_attr_setstacksize(&attributes, STACK);
-        /* no handler of ours may run in the child, and no signal be lost there */
+        /* Block all signals for the new thread, and thus for the child. The parent's handlers must not run in
+         * the child, and signals sent to the child must stay pending. */
         sigfillset(&all);
         pthread_sigmask(SIG_SETMASK, &all, &before);
         atomic_store(&b->users, 2);
@@ -161,7 +166,7 @@ int birth_event(const struct birth *b)
 
 int birth_pid(struct birth *b)
 {
-        close_descriptors(b); /* the process has its own */
+        close_descriptors(b); /* The child has its own copies. */
         return atomic_load(&b->pid);
 }
 

@@ -1,3 +1,4 @@
+/* Tracks a child process in the libuv event loop, from its asynchronous creation (birth.h) to its exit. */
 #include "child/child.h"
 
 #include "child/birth.h"
@@ -14,22 +15,23 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define ERROR_SHIFT 16 /* in a status, above what waitpid(2) puts there: why it did not become its program */
+#define ERROR_SHIFT 16 /* The errno of a failed start is stored above the bits of the wait status. */
 
 struct child {
         struct birth *birth;
-        pid_t pid; /* 0: not yet */
+        pid_t pid; /* 0 until the process exists. */
         int pidfd;
         uv_poll_t born, exited;
         uv_timer_t grace;
-        int handles; /* open ones of the three above; free with the last */
-        int signal;  /* 0, or what it gets as soon as it is there */
+        int handles; /* How many of the three handles above are open; closing the last frees the struct. */
+        int signal;  /* A signal to send as soon as the process exists, or 0. */
         bool released;
-        child_exit_fn *on_exit; /* NULL: forgotten */
+        child_exit_fn *on_exit; /* NULL after child_forget() or child_release(). */
         void *user;
 };
 
-/* Our own programs are told whose they are (helper.c). NULL: out of memory. */
+/* Returns a copy of the environment array, or NULL if memory runs out. For haven's own programs, adds
+ * HAVEN_RELEASE so that they can detect a version mismatch (helper.c). */
 static char **make_environment(const struct child_setup *setup)
 {
         static char release[] = "HAVEN_RELEASE=" HAVEN_VERSION;
@@ -63,7 +65,8 @@ static int begin(const struct child_setup *setup, struct birth **ret_birth)
         return error;
 }
 
-/* The OOM killer's opinion is set from outside: an unprivileged core has none to take back. */
+/* Resets the OOM score adjustment that the child has inherited. The parent does this on the child's behalf.
+ * Errors are ignored, because an unprivileged haven-core has no OOM protection to pass on. */
 static void make_ordinary(pid_t pid)
 {
         char path[48];
@@ -114,7 +117,7 @@ static void on_exited(uv_poll_t *handle, int status, int events)
 
         if (r == 0)
                 return;
-        if (r == -1) /* someone else took it: it is gone, how we do not know */
+        if (r == -1) /* Other code has reaped the child, so its exit status is unknown. */
                 wait_status = 0;
         end(child, wait_status | birth_error(child->birth) << ERROR_SHIFT);
 }
@@ -141,7 +144,7 @@ static int watch(struct child *child)
         return uv_poll_start(&child->exited, UV_READABLE, on_exited);
 }
 
-/* There is a process, or why there is none. */
+/* Called when the process has been created or its creation has failed. */
 static void on_born(uv_poll_t *handle, int status, int events)
 {
         struct child *child = handle->data;
@@ -161,7 +164,7 @@ static void on_born(uv_poll_t *handle, int status, int events)
         }
         if (!error)
                 return;
-        if (child->pid) { /* nobody would see its end */
+        if (child->pid) { /* The exit of the process cannot be monitored, so kill it. */
                 child_signal(child, SIGKILL);
                 waitpid(child->pid, NULL, WNOHANG);
         }
@@ -179,7 +182,7 @@ int child_start(const struct child_setup *setup, struct child **ret_child)
         error = begin(setup, &child->birth);
         if (!error) {
                 error = uv_poll_init(setup->loop, &child->born, birth_event(child->birth));
-                if (error) /* as good as impossible: the descriptor is new */
+                if (error) /* This is very unlikely, because the descriptor is new. */
                         birth_forget(child->birth);
         }
         if (error) {
@@ -198,11 +201,11 @@ int child_start(const struct child_setup *setup, struct child **ret_child)
 
 void child_signal(struct child *child, int signal)
 {
-        if (child->pid == 0) { /* once it is there */
+        if (child->pid == 0) { /* on_born() sends the signal once the process exists. */
                 child->signal = signal;
                 return;
         }
-        /* Not reaped yet, so the number is still its own. */
+        /* The child has not been reaped yet, so its PID cannot have been reused. */
         if (kill(-child->pid, signal) == -1)
                 (void)kill(child->pid, signal);
 }

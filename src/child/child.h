@@ -1,44 +1,49 @@
-/* child.h - a program run beside us, on the loop: for the checker and for alerts.
+/* Runs a child process, such as haven-checker or an alert program, and reports its exit in the event loop.
  *
- * The child starts clean whatever the core has become: an ordinary scheduling class, nice 0, no protection
- * from the OOM killer, default signals, a session of its own, and no descriptor but those given. It is born
- * beside the loop (birth.h), which never waits for a program's disk. Exits are seen by pidfd; nobody else may
- * wait for our children by pid -1. */
+ * The child does not inherit haven-core's special settings. It starts with the normal scheduling class, nice
+ * 0, no protection from the OOM killer, default signal handling, its own session, and only the given
+ * descriptors. A separate thread spawns the child (birth.h), so the event loop never waits for the disk that
+ * holds the executable. The exit is detected through a pidfd. No other code in the process may reap children
+ * with waitpid(-1). */
 #pragma once
 
 #include <uv.h>
 
 struct child;
 
-/* `status` as from waitpid(2), and more: see below. The child frees itself after this. */
+/* Called when the child has exited. `status` is a wait status as from waitpid(2), extended with the error
+ * that child_status_error() returns. The `struct child` is freed automatically after the call. */
 typedef void child_exit_fn(void *user, int status);
 
 struct child_setup {
         uv_loop_t *loop;
-        char *const *argv;        /* argv[0] is an absolute path */
-        char *const *environment; /* whole */
-        int stdin_fd;             /* -1: /dev/null. Stays the caller's */
-        int output_fd;            /* gets its standard output and error; 0: our own standard error */
-        int extra_fd;             /* becomes descriptor 3; -1: none. Stays the caller's */
+        char *const *argv;        /* argv[0] must be an absolute path. */
+        char *const *environment; /* The complete environment. */
+        int stdin_fd;             /* Standard input, or -1 for /dev/null. The caller keeps the descriptor. */
+        int output_fd;            /* Standard output and error, or 0 to use the parent's standard error. */
+        int extra_fd;             /* Becomes descriptor 3, or -1 for none. The caller keeps the descriptor. */
         child_exit_fn *on_exit;
         void *user;
 };
 
-/* 0, or a negative errno: then there is no callback. That a program cannot be run is known later: it is its end. */
+/* Starts the child. Returns 0, or a negative errno, in which case `on_exit` is never called. A failure to
+ * execute the program is reported later, through `on_exit`. */
 int child_start(const struct child_setup *setup, struct child **ret_child);
-/* 0: there is no process yet. */
+/* Returns the PID, or 0 if the process has not been created yet. */
 int child_pid(const struct child *child);
-/* To the child and everything in its session's process group. */
+/* Sends a signal to the child's process group. If the process does not exist yet, the signal is sent as soon
+ * as it does. */
 void child_signal(struct child *child, int signal);
-/* Forgets it: no callback; killed now, or after `grace_ms` if it has not gone by itself. It frees itself when
- * it is gone; the loop stays alive so long. */
+/* Cancels the exit callback, and kills the child unless it exits within `grace_ms` (0 kills it immediately).
+ * The `struct child` is freed when the process has exited, and keeps the event loop alive until then. */
 void child_forget(struct child *child, uint64_t grace_ms);
-/* Forgets it and lets it live. */
+/* Cancels the exit callback and frees the `struct child`, but leaves the process running. */
 void child_release(struct child *child);
 
-/* Why the program was not run, an errno; 0: it was. */
+/* Returns the errno with which the program failed to start, or 0 if it started. */
 int child_status_error(int status);
 
 #define CHILD_STATUS_TEXT 64
-/* "exit status 3", "killed by signal 9 (Killed)", "not run: No such file or directory". Returns `text`. */
+/* Describes a status, for example as "exit status 3", "killed by signal 9 (Killed)" or "cannot execute: No
+ * such file or directory". Returns `text`. */
 const char *child_status_format(int status, char text[static CHILD_STATUS_TEXT]);

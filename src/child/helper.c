@@ -1,13 +1,14 @@
-/* What each program that havend starts does before its own work: it tells its release to who asks, and to the
- * log when the havend that has started it is of another one. That happens between the installation of a
- * release and 'haven restart': a havend that runs on starts what is installed now. */
+/* Startup code that is linked into each program that havend starts. It implements --version, and logs a
+ * warning if the program was started by a havend of a different release. That happens between the
+ * installation of a release and `haven restart`, because the running havend starts the newly installed
+ * helpers. */
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
-#define CORE_FD 3 /* most helpers speak with the core over it */
+#define CORE_FD 3 /* Most helpers communicate with haven-core through this descriptor. */
 
 static int is_socket(int fd)
 {
@@ -16,10 +17,11 @@ static int is_socket(int fd)
         return fstat(fd, &st) == 0 && S_ISSOCK(st.st_mode);
 }
 
-/* Before main(), so that no program can forget it; the C library gives it main()'s arguments. */
+/* Runs as a constructor before main(), so that no program can omit the check. The C library passes the
+ * arguments of main() to constructors. */
 __attribute__((constructor)) static void tell_release(int argc, char **argv)
 {
-        const char *release = getenv("HAVEN_RELEASE"); /* child.c */
+        const char *release = getenv("HAVEN_RELEASE"); /* Set in child.c. */
 
         if (argc == 2 && strcmp(argv[1], "--version") == 0) {
                 printf("%s %s\n", program_invocation_short_name, HAVEN_VERSION);

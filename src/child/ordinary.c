@@ -1,3 +1,4 @@
+/* Resets the scheduling, signals and descriptors of a new process before it executes a program. */
 #include "child/ordinary.h"
 
 #include <fcntl.h>
@@ -26,7 +27,8 @@ bool ordinary_descriptors(const int *fd, size_t count)
 {
         int high[ORDINARY_DESCRIPTORS];
 
-        /* first out of the way of each other, then to their numbers */
+        /* Duplicate the descriptors to high numbers first, so that dup2() cannot overwrite one that is still
+         * needed. */
         for (size_t i = 0; i < count; i++)
                 high[i] = fcntl(fd[i], F_DUPFD, 64);
         for (size_t i = 0; i < count; i++)

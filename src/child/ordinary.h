@@ -1,16 +1,20 @@
-/* ordinary.h - what a new process does of itself before it becomes a program, whatever its parent has become: an
- * ordinary scheduling class, nice 0, default signals, a session of its own, and no descriptor but those given.
+/* Resets a new process between fork and exec, so that the program does not inherit the special settings of
+ * its parent. The process gets the normal scheduling class, nice 0, default signal handling, its own session,
+ * and only the given descriptors.
  *
- * Another thread of the parent may hold any lock, and the parent's memory may be the child's too: nothing here
- * allocates, and nothing is kept. */
+ * These functions allocate no memory and keep no state, because another thread of the parent might hold a
+ * lock, and the child might share the parent's memory. */
 #pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
 
+/* Starts a new session, and resets the scheduling class, the nice value and the signal handlers. Also
+ * unblocks all signals, unless `signals_blocked` is true. */
 void ordinary_become(bool signals_blocked);
-/* They become 0, 1, 2, ...; all others are closed. False: a descriptor is none, or there is no room for more. */
+/* Makes fd[i] descriptor i, and closes all other descriptors. Returns false if a descriptor is invalid or the
+ * descriptor limit is reached. */
 bool ordinary_descriptors(const int *fd, size_t count);
 
-#define ORDINARY_DESCRIPTORS 8   /* at most */
-#define ORDINARY_NOT_RUN     127 /* the exit status of one that could not become its program; the shells' own */
+#define ORDINARY_DESCRIPTORS 8   /* The maximum `count` for ordinary_descriptors(). */
+#define ORDINARY_NOT_RUN     127 /* The exit status if the program cannot be executed, as in shells. */

@@ -1,3 +1,4 @@
+/* Switches a helper process to an unprivileged user and drops its capabilities. */
 #include "child/sandbox.h"
 
 #include <errno.h>
@@ -13,10 +14,10 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#define NO_CAPABILITY   64    /* no kernel has so many */
-#define DESCRIPTORS_MAX 65536 /* a socket for each check that runs at one moment */
+#define NO_CAPABILITY   64    /* Higher than any capability number of the kernel. */
+#define DESCRIPTORS_MAX 65536 /* Each concurrent health check needs a socket. */
 
-/* The first of the two names that exists. */
+/* The user `haven` takes precedence over `nobody`. */
 int sandbox_user(uid_t *ret_uid, gid_t *ret_gid)
 {
         FILE *passwd = fopen("/etc/passwd", "re");
@@ -40,7 +41,8 @@ int sandbox_user(uid_t *ret_uid, gid_t *ret_gid)
         return r;
 }
 
-/* `left` stays within reach of programs whose file grants it; NO_CAPABILITY: nothing. */
+/* Empties the capability bounding set except for `left`, and switches to the unprivileged user. Programs can
+ * still gain `left` from their file capabilities. Pass NO_CAPABILITY to keep none. */
 static int drop_root(unsigned long left)
 {
         uid_t uid = 0;
@@ -51,7 +53,7 @@ static int drop_root(unsigned long left)
                 return r;
         if (uid == 0)
                 return -EPERM;
-        /* EINVAL ends the loop: past the last capability this kernel has. */
+        /* The loop ends with EINVAL after the last capability that this kernel supports. */
         for (unsigned long cap = 0; cap == left || prctl(PR_CAPBSET_DROP, cap, 0, 0, 0) == 0; cap++)
                 ;
         if (setgroups(0, NULL) == -1 || setresgid(gid, gid, gid) == -1 || setresuid(uid, uid, uid) == -1)

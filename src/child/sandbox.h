@@ -1,21 +1,23 @@
-/* sandbox.h - gives up what the checker does not need, before it reads its first byte. */
+/* Drops the privileges of a helper process such as haven-checker. The helper must do this before it reads any
+ * untrusted input. */
 #pragma once
 
 #include <sys/types.h>
 
-/* Becomes `haven`, else `nobody`, when started as root; drops every capability and what could give one back;
- * an ordinary process for the scheduler. The user is looked up in /etc/passwd alone: a directory service that
- * hangs must not keep checks from running. 0, or a negative errno: then nothing must be run. */
+/* Switches to the user `haven`, or `nobody` if that user does not exist, provided that the process runs as
+ * root. Drops all capabilities, prevents the process from regaining any, and selects the normal scheduling
+ * class. The user is looked up only in /etc/passwd, so that a hung directory service cannot block health
+ * checks. Returns 0 or a negative errno. After an error, the caller must not continue. */
 int sandbox_enter(void);
 
-/* The same for who runs the commands of checks: what a program's file grants is still gained, CAP_NET_RAW at
- * most.
- */
+/* Works like sandbox_enter(), for the process that runs check commands. The programs that this process
+ * executes can still gain CAP_NET_RAW from their file capabilities, but no other capability. */
 int sandbox_enter_for_commands(void);
 
-/* Only the resource limits of the two functions above: no core dumps, and many descriptors. */
+/* Sets only the resource limits of the two functions above: disables core dumps and raises the descriptor
+ * limit. */
 void sandbox_set_limits(void);
 
-/* Whom sandbox_enter() will become, so that root can give away what that one needs. 0, or a negative errno.
- */
+/* Finds the user and group to which sandbox_enter() will switch, so that root can give that user the files
+ * that it needs. Returns 0 or a negative errno. */
 int sandbox_user(uid_t *ret_uid, gid_t *ret_gid);

@@ -1,3 +1,4 @@
+/* Creates and closes the socket pair through which a parent exchanges messages with a child process. */
 #include "child/talk.h"
 
 #include <errno.h>
