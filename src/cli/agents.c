@@ -1,3 +1,4 @@
+/* Finds, describes and runs OCF resource agents for `haven agents` and `haven check`. */
 #include "cli/agents.h"
 
 #include "agent/run.h"
@@ -14,14 +15,15 @@
 #include <unistd.h>
 
 #define DESCRIPTION (1 << 20)
-#define LIMIT       span_s(60) /* haven-agent has a shorter one for the agent */
+#define LIMIT       span_s(60) /* timeout for haven-agent, which applies a shorter one to the agent */
 
 static int by_name(const void *a, const void *b)
 {
         return strcasecmp(*(char *const *)a, *(char *const *)b);
 }
 
-/* The programs in the directory; some packages lay a library beside their agents, which is not executable. */
+/* Appends the executables in the provider's directory to the list. Other files are skipped, because some
+ * packages install a library next to their agents. */
 static void add_provider(char ***list, size_t *count, const char *provider)
 {
         char path[AGENT_PATH + NAME_MAX];

@@ -1,4 +1,5 @@
-/* agents.h - what commands share that deal with resource agents. Needs no daemon. */
+/* Functions shared by the `haven` commands that deal with OCF resource agents. These functions do not require
+ * a running havend. */
 #pragma once
 
 #include "cli/offline.h"
@@ -9,28 +10,32 @@
 
 #define AGENTS_WHY 512
 
-/* "heartbeat:IPaddr2", those of this machine in order, NULL-terminated; the caller frees each and the list.
- */
+/* Returns the sorted, NULL-terminated list of the agents installed on this machine, with names such as
+ * "heartbeat:IPaddr2". The caller frees the list with agents_free(). */
 char **agents_installed(void);
 void agents_free(char **list);
-/* The one of them that is likely meant, which may be `agent` itself; NULL: none. */
+/* Returns the entry of `list` that is closest to `agent`, which may be an exact match, or NULL if no entry is
+ * similar. */
 const char *agents_meant(char *const *list, const char *agent);
-/* What the agent says of itself (agent/meta.h); the caller owns it. NULL: `why` says why not. */
+/* Returns the agent's metadata (agent/meta.h) as a new reference. On failure, returns NULL and writes the
+ * reason to `why`. */
 json_t *agents_describe(const char *agent, char why[static AGENTS_WHY]);
-/* How long it recommends to wait for the action; `otherwise` where it does not say. */
+/* Returns the timeout that the metadata recommends for the action, or `otherwise` if there is none. */
 span agents_time(const json_t *meta, const char *action, span otherwise);
 /* Runs an action and explains its result in `text`. Returns the exit status, or -1 if the agent did not exit in time. */
 int agents_call(const struct agent_call *c, char text[static AGENT_TEXT]);
 
-/* agents_validate.c: runs the action validate-all for each `ocf` resource that node `self` may run; -1 selects the node by
- * the host name. False: an agent has failed. */
+/* Runs the action validate-all for each `ocf` resource that node `self` may run. If `self` is -1, the host
+ * name selects the node. Returns false if an agent failed. Defined in agents_validate.c. */
 bool agents_validate(const struct config *c, int self);
 
-/* agents_check.c: compares what the file says of each `ocf` with what its agent says; both mistakes and what
- * only this machine lacks are on stderr. False: there is a mistake. */
+/* Check all `ocf` sections, or a single one, against the metadata of their agents. Errors and warnings, such
+ * as an agent that is missing on this machine, are printed on stderr. Return false if there is an error.
+ * Defined in agents_check.c. */
 bool check_agents(const struct config *c);
 bool check_agent(const struct config *c, const struct config_resource *r);
 
-/* agents_try.c: starts and stops one here, to see whether it keeps to the rules. `what`: "ocf NAME { ... }",
- * or the NAME of one in the file `path`, NULL for the machine's own. */
+/* Starts and stops a resource on this machine, to test whether its agent follows the OCF rules. `what` is
+ * either a whole section, "ocf NAME { ... }", or the NAME of a section in the configuration file `path`. A
+ * NULL `path` selects the machine's own configuration. Defined in agents_try.c. */
 enum cli_status agents_try(const struct arguments *a, const char *what, const char *path);

@@ -1,5 +1,6 @@
-/* What `haven check` says of resource agents: their parameters are what a person gets wrong, and the agents
- * themselves know best. One that is not on this machine may be on those that need it. */
+/* The part of `haven check` that validates `ocf` sections against the metadata of their agents, because agent
+ * parameters are easy to get wrong. An agent that is missing on this machine is only a warning, because it
+ * may be installed on the nodes that need it. */
 #include "cli/agents.h"
 
 #include "base/text.h"
@@ -12,11 +13,11 @@
 #include <string.h>
 
 #define PARAMETERS_MAX 256
-#define TITLE          100 /* of an agent's words, in a line of ours */
+#define TITLE          100 /* maximum length of a parameter's title when it is quoted in a message */
 
 struct subject {
         const struct config *config;
-        const struct config_group *group; /* NULL: it is tried alone */
+        const struct config_group *group; /* NULL if the resource is checked on its own */
         const struct config_resource *resource;
         const json_t *meta;
         bool good;
@@ -47,7 +48,7 @@ static const json_t *find_parameter(const json_t *meta, const char *name)
         return NULL;
 }
 
-/* What else it could have been: another of the agent's, or a setting of haven's own. */
+/* Reports an unknown parameter, and suggests the most similar agent parameter or haven setting. */
 static void complain_unknown(struct subject *s, struct config_place where, const char *name)
 {
         const char *known[PARAMETERS_MAX + WORDS_MAX];
@@ -78,7 +79,8 @@ static bool is_number(const char *text)
         return *text && strspn(text, "0123456789") == strlen(text);
 }
 
-/* What the agents' own library understands; all else is "no" to it, also a slip. */
+/* Returns true for the boolean values that the agents' shell library understands. That library treats any
+ * other value, including a typo, as "no". */
 static bool is_boolean(const char *text)
 {
         static const char *const known[] = {"yes", "true",  "1", "on",  "ja",   "y",
@@ -100,7 +102,8 @@ static bool is_choice(const json_t *parameter, const char *text)
         return json_array_size(json_object_get(parameter, "choices")) == 0;
 }
 
-/* Some agents declare a parameter as boolean, and name further values only in its description, in quotes. */
+/* Returns true if the parameter's description contains `value` in quotes. Some agents declare a parameter as
+ * boolean, and name further values only in its description. */
 static bool is_documented(const json_t *parameter, const char *value)
 {
         const char *description = cli_text(parameter, "text");
@@ -112,7 +115,7 @@ static bool is_documented(const json_t *parameter, const char *value)
         return false;
 }
 
-/* What the value should have been, or NULL. */
+/* Returns a description of the expected value if `text` is invalid, or NULL if it is valid. */
 static const char *wrong_with(const json_t *parameter, const char *text)
 {
         const char *type = cli_text(parameter, "type");
@@ -136,7 +139,8 @@ static void check_parameter(struct subject *s, const char *setting, struct confi
                 complain_unknown(s, where, name);
                 return;
         }
-        /* some agents say that it is a number, and have a default that is none */
+        /* Some agents declare a numeric type but have a default that is not a number. The declared type is
+         * ignored in that case. */
         const char *own = cli_text(p, "default"), *right = wrong_with(p, value);
         if (!right || !value[0] || (own[0] && wrong_with(p, own)) || is_documented(p, value))
                 return;
@@ -145,7 +149,7 @@ static void check_parameter(struct subject *s, const char *setting, struct confi
             secret_is_named(name) ? SECRET_SIGN : value, right, r->agent);
 }
 
-/* NULL: it is not set. */
+/* Returns the value of an agent parameter, or NULL if the parameter is not set. */
 static const char *value_of(const struct config_resource *r, const char *name)
 {
         size_t n = strlen(name);
@@ -175,7 +179,8 @@ static void check_required(struct subject *s)
         }
 }
 
-/* Right, and perhaps too short on a day when the machine is busy. */
+/* Warns about a timeout that is shorter than the agent recommends. Such a timeout is valid, but may expire
+ * when the machine is busy. */
 static void note_time(const struct subject *s, const char *word, span own, const char *action)
 {
         span least = agents_time(s->meta, action, SPAN_ZERO);
@@ -188,7 +193,7 @@ static void note_time(const struct subject *s, const char *word, span own, const
                     s->resource->name, word, span_format(own, text), span_format(least, needed));
 }
 
-/* --- two of one agent --- */
+/* --- resources that use the same agent --- */
 
 static void note_same(const struct subject *s, const struct config_resource *other)
 {
@@ -207,7 +212,8 @@ static void note_same(const struct subject *s, const struct config_resource *oth
         }
 }
 
-/* What would be met when a node has both: a takeover is a bad time to learn it. */
+/* Warns about parameters that must be unique but are equal in two resources that can run on the same node.
+ * Otherwise the conflict might only show during a failover. */
 static void note_twins(const struct subject *s)
 {
         for (size_t g = 0; s->group && g < s->config->group_count; g++) {
@@ -215,14 +221,14 @@ static void note_twins(const struct subject *s)
                 for (size_t i = 0; judge_share_a_node(s->group, group) && i < group->resource_count; i++) {
                         const struct config_resource *r = &group->resource[i];
                         if (r == s->resource)
-                                return; /* of two, the later one is told */
+                                return; /* Report each pair only once, at the later resource. */
                         if (r->kind == RESOURCE_OCF && strcmp(r->agent, s->resource->agent) == 0)
                                 note_same(s, r);
                 }
         }
 }
 
-/* --- all --- */
+/* --- checking a whole resource --- */
 
 static void say_missing(const struct subject *s, const char *why)
 {

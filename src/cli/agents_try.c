@@ -1,5 +1,6 @@
-/* haven agents --try: an agent is started, looked at and stopped on this machine, twice each, before a
- * cluster trusts it: one whose stop fails blocks its group on the first bad day. */
+/* `haven agents --try`: tests an OCF agent on this machine before a cluster relies on it. The resource is
+ * started twice and stopped twice, and monitored in between. An agent whose stop action fails would block its
+ * group at the first failure. */
 #include "cli/agents.h"
 #include "cli/connection.h"
 
@@ -14,7 +15,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#define LIMIT span_s(60) /* where neither the file nor the agent gives one */
+#define LIMIT span_s(60) /* action timeout if neither the configuration nor the agent gives one */
 
 struct trial {
         const struct config_resource *resource;
@@ -94,9 +95,10 @@ static enum cli_status run_steps(struct trial *t)
         return CLI_DONE;
 }
 
-/* --- whether it may be tried --- */
+/* --- preconditions of the test --- */
 
-/* The group that has it in the cluster that runs, unless that is stopped; NULL: none. A new text. */
+/* Returns the name of a group in the running cluster that contains the resource and is not stopped, or NULL.
+ * The caller frees the name. */
 static char *group_that_runs(const struct arguments *a, const char *name)
 {
         json_t *answer = ask_quietly(a->socket, "status"), *group, *resource;
@@ -119,7 +121,8 @@ static char *group_that_runs(const struct arguments *a, const char *name)
         return found;
 }
 
-/* Nobody can see from here what another machine does with a disk. */
+/* Asks for confirmation if the resource manages data, because this machine cannot tell whether another
+ * machine is using the same disk. */
 static bool agreed(const struct arguments *a, const struct config_resource *r)
 {
         char answer[16];
@@ -177,7 +180,7 @@ static void on_mistake(void *user, const char *file, int line, const char *text)
         fprintf(stderr, "haven: %s\n", text);
 }
 
-/* Read as it would be in a file: what stands around it is the least that makes one. */
+/* Parses a single section by wrapping it in a minimal configuration. */
 static struct config *read_section(const char *text)
 {
         char *whole = NULL;

@@ -1,4 +1,4 @@
-/* haven check --validate-agents: asks each OCF agent whether its parameters are usable on this machine. */
+/* `haven check --validate-agents`: asks each OCF agent whether its parameters are usable on this machine. */
 #include "cli/agents.h"
 
 #include "base/text.h"
@@ -9,8 +9,8 @@
 #include <unistd.h>
 
 #define ACTION     "validate-all"
-#define TIMEOUT    span_s(60) /* if the agent recommends none */
-#define CHECK_HOST 10         /* the check level that includes the state of the machine */
+#define TIMEOUT    span_s(60) /* used if the agent recommends no timeout */
+#define CHECK_HOST 10         /* the OCF check level that includes the state of the machine */
 
 static void report(const struct config *c, const struct config_resource *r, const char *verdict,
                    const char *detail)

@@ -1,3 +1,4 @@
+/* The table of all options of `haven`, the parser for a command's arguments, and the usage messages. */
 #include "cli/cli.h"
 
 #include <stdarg.h>
@@ -6,7 +7,7 @@
 static const struct {
         const char *name;
         char letter;
-        const char *value; /* what it takes; NULL nothing */
+        const char *value; /* name of the option's value; NULL if the option takes none */
         const char *help;
 } options[OPTIONS] = {
         [OPTION_HELP] = {"help", 'h', NULL, "show this help"},
@@ -83,7 +84,7 @@ static bool allowed(const struct command *c, int option)
         return option == OPTION_HELP || option == OPTION_JSON || (c->options & 1ULL << option);
 }
 
-/* The option named at the start of `text` (the `n` characters before '=' or the end), or -1. */
+/* Returns the option whose long name is the first `n` characters of `text`, or -1. */
 static int find_long(const struct command *c, const char *text, size_t n)
 {
         for (int i = 0; i < OPTIONS; i++)
@@ -100,7 +101,7 @@ static int find_short(const struct command *c, char letter)
         return -1;
 }
 
-/* Takes the options in argv[*at], and their value from the next word if need be. */
+/* Parses the options in argv[*at]. If an option's value is in the next argument, advances *at. */
 static enum cli_status take_option(const struct command *c, int argc, char **argv, int *at,
                                    struct arguments *a)
 {
@@ -139,7 +140,7 @@ static enum cli_status take_option(const struct command *c, int argc, char **arg
         return CLI_DONE;
 }
 
-/* Names the argument as the usage does: "GROUP [NODE]". */
+/* Reports the first missing argument, by its name in the command's usage string, such as "GROUP [NODE]". */
 static enum cli_status say_missing(const struct command *c, int given)
 {
         const char *word = c->arguments;
@@ -149,7 +150,8 @@ static enum cli_status say_missing(const struct command *c, int given)
         return command_usage_error(c, "%.*s is missing", (int)strcspn(word, " "), word);
 }
 
-/* Of commands about everything, with the name of a group behind them: which ones are about that. */
+/* Reports a surplus argument. After `haven status` it is probably a group name, so the message suggests the
+ * command for a single group. */
 static enum cli_status say_too_many(const struct command *c, const char *word)
 {
         if (strcmp(c->name, "status") == 0)
@@ -174,7 +176,8 @@ enum cli_status arguments_parse(const struct command *c, int argc, char **argv, 
                         if (status != CLI_DONE)
                                 return status;
                 } else {
-                        argv[a->count++] = argv[i]; /* words move up, over the options */
+                        /* Compact the positional arguments, overwriting the options. */
+                        argv[a->count++] = argv[i];
                 }
         }
         if (a->count < argc)

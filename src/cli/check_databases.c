@@ -1,4 +1,5 @@
-/* What `haven check` says of databases on this machine: who else would start them, and what is missing. */
+/* The part of `haven check` that inspects the databases on this machine. It warns about missing
+ * prerequisites, and about systemd units that would also start the server. */
 #include "cli/offline.h"
 
 #include "base/text.h"
@@ -14,7 +15,8 @@
 
 #define ENABLED "/etc/systemd/system/*.wants/"
 
-/* What a package enables when it is installed. */
+/* Warns about enabled systemd units of the database server. Distribution packages enable these units on
+ * installation. */
 static void look_at_units(const struct config_resource *r)
 {
         bool postgresql = r->kind == RESOURCE_POSTGRESQL;
@@ -33,7 +35,7 @@ static void look_at_units(const struct config_resource *r)
         globfree(&found);
 }
 
-/* Its device is the kernel's, and its programs are DRBD's own. */
+/* Warns if DRBD's tools or the backing device are missing. */
 static void look_at_drbd(const struct config_resource *r)
 {
         if (access("/usr/sbin/drbdadm", X_OK) == -1 && access("/sbin/drbdadm", X_OK) == -1)

@@ -1,5 +1,5 @@
-/* What `haven check` says of directors: whether the files that they follow are right, and what becomes of
- * established connections when another node takes over. */
+/* The part of `haven check` that deals with directors (load balancers). It validates their ldirectord files,
+ * checks IP forwarding, and reports whether established connections survive a failover. */
 #include "cli/client.h"
 #include "cli/offline.h"
 #include "director/plan.h"
@@ -7,8 +7,8 @@
 #include <errno.h>
 #include <string.h>
 
-/* A connection in use is told of every ten seconds. */
-#define TOLD_AGAIN span_s(15) /* with something to spare */
+/* A connection that is in use is synchronized to the other nodes every ten seconds. */
+#define TOLD_AGAIN span_s(15) /* that interval plus a margin */
 
 static bool files_are_right(const struct config_director *d)
 {
@@ -39,7 +39,8 @@ bool check_director_files(const struct config *c)
         return good;
 }
 
-/* A server that is reached through this machine, or NULL. */
+/* Returns a real server of the given address family whose responses must be routed through this machine
+ * (NAT), or NULL. */
 static const struct config_real *find_behind(const struct config_director *d, sa_family_t family)
 {
         char text[IP_TEXT];
@@ -84,7 +85,8 @@ void check_forwarding(const struct config *c, int self)
                                 look_at_forwarding(&c->group[g], &c->group[g].resource[i]);
 }
 
-/* How many of its services find a client's server by a hash, which is the same on each node. */
+/* Returns the number of virtual services that choose the real server by a hash, which gives the same result
+ * on every node. */
 static size_t hashed(const struct config_director *d)
 {
         size_t n = 0;

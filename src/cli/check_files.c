@@ -1,5 +1,6 @@
-/* What `haven check` says of what a configuration names on this machine: the key, without which havend does
- * not start, secrets, which are missed on the day they are needed, and interfaces. */
+/* The part of `haven check` that verifies the files and devices that a configuration refers to on this
+ * machine. These include the cluster key, without which havend does not start, network interfaces, and secret
+ * files, whose absence would otherwise only show when they are needed. */
 #include "cli/client.h"
 #include "cli/offline.h"
 
@@ -14,7 +15,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* What root keeps from others, others cannot judge. */
+/* Returns true if this user may not read the file. Such a file cannot be checked, and is not reported as an
+ * error. */
 static bool is_hidden(const char *path)
 {
         return access(path, R_OK) == -1 && errno == EACCES;
@@ -39,7 +41,8 @@ static bool key_is_good(const struct config *c, bool installed)
         return elsewhere;
 }
 
-/* What is wrong with the first line, or NULL. */
+/* Reads a secret file, and validates its first line. Returns a description of the problem, or NULL if there
+ * is none. */
 static const char *read_secret(const char *path, struct stat *ret_st)
 {
         int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
@@ -59,7 +62,8 @@ static const char *read_secret(const char *path, struct stat *ret_st)
         return wrong;
 }
 
-/* `strict`: who reads it refuses one that others may read, too. */
+/* Validates a secret file. With `strict`, a file that other users can read is an error instead of a warning,
+ * because the program that uses the file would reject it. */
 static bool secret_is_good(const char *what, const char *name, const char *path, bool strict)
 {
         struct stat st = {0};
@@ -86,7 +90,8 @@ static bool secret_is_good(const char *what, const char *name, const char *path,
         return !strict;
 }
 
-/* It may come later, too. Until then nobody hears this node there. */
+/* Warns about heartbeat addresses of this node that are not configured. An address may still be added later,
+ * but until then no other node receives heartbeats from it. */
 static void look_at_own_addresses(const struct config *c, int self)
 {
         char text[IP_TEXT];
@@ -101,7 +106,8 @@ static void look_at_own_addresses(const struct config *c, int self)
         }
 }
 
-/* An interface may come later, and is waited for; one that is misspelt never does. */
+/* Warns about interfaces that do not exist. havend waits for a missing interface to appear, so it would wait
+ * forever for a misspelled one. */
 static void look_at_interfaces(const struct config *c, int self)
 {
         for (size_t g = 0; self >= 0 && g < c->group_count; g++)
@@ -115,7 +121,8 @@ static void look_at_interfaces(const struct config *c, int self)
                 }
 }
 
-/* A disk may come later, too, and a volume has no device while it is not active. */
+/* Warns about missing disks and key files. These are not errors, because a disk may be attached later.
+ * Logical volumes are skipped, because an inactive volume has no device file. */
 static void look_at_disks(const struct config_group *g, int self)
 {
         bool here = self >= 0 && memchr(g->node, self, g->node_count);
@@ -141,7 +148,8 @@ static void look_at_disks(const struct config_group *g, int self)
         }
 }
 
-/* Where one is missing its group starts nowhere, and one that runs is stopped. */
+/* Warns about mirrored directories that are missing. A missing directory prevents the group from starting on
+ * any node, and stops the group if it is running. */
 static void look_at_trees(const struct config_group *g, int self)
 {
         bool here = self >= 0 && memchr(g->node, self, g->node_count);
@@ -164,7 +172,8 @@ static void look_at_trees(const struct config_group *g, int self)
         }
 }
 
-/* They may be there on another node, or come later. */
+/* Warns about unknown users and groups. These are not errors, because the account may exist on another node
+ * or be created later. */
 static void look_at_people(const char *what, const struct config_person *list, size_t count)
 {
         for (size_t i = 0; i < count; i++)

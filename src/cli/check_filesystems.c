@@ -1,4 +1,5 @@
-/* What `haven check` says of file systems on shared disks: which guard each has, and what its disk could do. */
+/* The part of `haven check` that describes file systems on shared disks: how each is protected against being
+ * mounted on two nodes, and what its disk supports. */
 #include "cli/offline.h"
 
 #include "agent/run.h"
@@ -9,7 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#define LIMIT span_s(20) /* a disk may hang */
+#define LIMIT span_s(20) /* timeout for haven-mount, because a disk may hang */
 
 static const char *guard_text(const struct config_resource *r)
 {
@@ -23,7 +24,8 @@ static const char *guard_text(const struct config_resource *r)
         }
 }
 
-/* Where this machine sees the disk and we may read it. */
+/* Prints haven-mount's description of the disk, if the disk is attached to this machine and this user may
+ * read it. */
 static void print_disk(const struct config_resource *r)
 {
         char path[PATH_SIZE], device[300], output[512];

@@ -1,4 +1,5 @@
-/* check_handover.c - `haven check` asks a database engine what haven would change in the server on this machine. */
+/* The part of `haven check` that asks haven-data what haven would change in an existing database server on
+ * this machine. */
 #include "cli/offline.h"
 
 #include "agent/run.h"
@@ -14,7 +15,8 @@
 
 #define LIMIT span_s(60)
 
-/* A check needs neither the state file nor the secret, but valid settings have both. */
+/* Builds the settings for haven-data. The state file and the secret are placeholders: a check needs neither,
+ * but valid settings must have both. */
 static void make_settings(struct data_settings *s, const struct config *c, const struct config_group *g,
                           int self)
 {

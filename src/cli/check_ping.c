@@ -1,5 +1,6 @@
-/* `haven check` on a cluster node: warns about ping targets that do not answer. All targets are probed at once, so the
- * command waits for one round trip, or for about a second if a target is silent. */
+/* The part of `haven check` that warns about targets of `arbiter ping` that do not answer. It runs only on a
+ * cluster node. All targets are probed at once, so the command waits for one round trip, or for about a
+ * second if a target does not answer. */
 #include "cli/client.h"
 #include "cli/offline.h"
 
@@ -28,7 +29,8 @@ struct survey {
         unsigned silent; /* bit i: target i has not answered */
 };
 
-/* On any other machine, the result would say nothing about the cluster. */
+/* Returns true if this machine has one of the node's heartbeat addresses. On any other machine, a ping would
+ * say nothing about the cluster. */
 static bool is_cluster_node(const struct config *c, int self)
 {
         char text[IP_TEXT];
@@ -55,7 +57,8 @@ static void send_requests(const struct survey *s)
         }
 }
 
-/* The socket passes only echo replies. An IP header can precede the message, so the cookie is found from the end. */
+/* Reads one reply, and marks its sender as answering. The socket passes only echo replies. An IP header can
+ * precede the message, so the cookie is located from the end. */
 static void receive_reply(struct survey *s, int fd)
 {
         uint8_t bytes[128];

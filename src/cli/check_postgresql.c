@@ -1,4 +1,5 @@
-/* check_postgresql.c - `haven check` names the UNLOGGED tables of a PostgreSQL server that runs on this machine. */
+/* The part of `haven check` that lists the UNLOGGED tables of a PostgreSQL server on this machine, because a
+ * failover empties them. */
 #include "cli/offline.h"
 
 #include "agent/run.h"
@@ -22,7 +23,8 @@ struct server {
         char output[OUTPUT];
 };
 
-/* The fourth and fifth lines of postmaster.pid are the port and the socket directory. False: no server is running. */
+/* Reads the port and the socket directory from the fourth and fifth lines of postmaster.pid. Returns false if
+ * no server is running. */
 static bool find_server(struct server *s)
 {
         const struct config_resource *r = s->resource;
@@ -45,7 +47,8 @@ static bool find_server(struct server *s)
         return true;
 }
 
-/* psql runs as the server's user. The database is named in the environment, where it is not parsed. */
+/* Runs a query with psql as the server's user, and leaves the result in `s->output`. The database name is
+ * passed in the environment, where psql does not parse it. */
 static bool ask(struct server *s, const char *database, const char *sql)
 {
         char name[128];
@@ -75,7 +78,8 @@ static bool ask(struct server *s, const char *database, const char *sql)
         return false;
 }
 
-/* Hexadecimal, because the output may contain warnings, and a name any character. */
+/* Reports the UNLOGGED tables of one database. The name is in hexadecimal, because it may contain any
+ * character, and psql's output may also contain warnings. */
 static void look_at_database(struct server *s, const char *hex)
 {
         char database[64] = "";

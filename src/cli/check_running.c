@@ -1,5 +1,6 @@
-/* `haven check --against-running`: before haven takes over from another program, what the file says of this
- * machine beside what it has now, by whichever program. Nothing is asked of the network, and nothing changed. */
+/* `haven check --against-running`: compares the configuration with the addresses and the IPVS table that this
+ * machine has now. Operators run it before haven replaces another product. The command does not use the
+ * network, and changes nothing. */
 #include "cli/offline.h"
 
 #include "director/farm.h"
@@ -13,7 +14,7 @@
 struct comparison {
         const struct config *config;
         uint8_t self;
-        struct import machine; /* of which the addresses are read */
+        struct import machine; /* only its list of addresses is used */
         int differences;
 };
 
@@ -40,7 +41,8 @@ static const struct machine_address *find_here(const struct comparison *c, const
         return NULL;
 }
 
-/* Where and how the address is. The kernel's own answer counts, whatever `ip addr` calls it. */
+/* Compares the prefix length and the interface of an address. The values are those that the kernel reports,
+ * whatever label `ip addr` shows. */
 static void compare_address(struct comparison *c, const struct config_group *g,
                             const struct config_resource *r, const struct machine_address *here)
 {
@@ -55,7 +57,8 @@ static void compare_address(struct comparison *c, const struct config_group *g,
                         r->device);
 }
 
-/* True: all of its addresses are here. */
+/* Compares the group's virtual IPs, and stores their number in *ret_count. Returns true if all of them are
+ * configured on this machine. */
 static bool compare_addresses(struct comparison *c, const struct config_group *g, size_t *ret_count)
 {
         const char *missing = NULL, *found = NULL;
@@ -120,7 +123,8 @@ static void compare_director(struct comparison *c, const struct config_group *g,
         if (!error && plan_from_config(d, &plan, why) == 0) {
                 struct farm *farm = farm_new(&plan);
                 if (farm)
-                        farm_find(farm, &actual); /* whom the other program has found up is up */
+                        /* Treat the real servers that the other product found healthy as healthy. */
+                        farm_find(farm, &actual);
                 if (farm && farm_table(farm, instant_now(), &wanted) == 0)
                         compare_tables(c, g, &wanted, &actual);
                 farm_free(farm);
@@ -153,7 +157,9 @@ static void compare_group(struct comparison *c, const struct config_group *g)
         else
                 printf("group %s: %s, which matches the configuration\n", g->name,
                        here ? "active on this machine" : "not active on this machine");
-        here |= count == 0 && g->node[0] == c->self; /* a director alone, as ldirectord runs by itself */
+        /* A director without a virtual IP, such as a standalone ldirectord, is compared on the group's
+         * preferred node. */
+        here |= count == 0 && g->node[0] == c->self;
         for (size_t i = 0; here && i < g->resource_count; i++)
                 if (g->resource[i].director)
                         compare_director(c, g, g->resource[i].director);
@@ -173,8 +179,9 @@ static bool is_in_file(const struct config *c, const struct ip *ip)
         return false;
 }
 
-/* One more address in a network where this machine has its own, or one without a network, is mostly somebody's
- * floating one. */
+/* Reports addresses that look like virtual IPs but are not in the configuration. An address is probably a
+ * virtual IP if it is a further address in a subnet of the same interface, or if it has a host prefix (/32 or
+ * /128). */
 static void find_others(struct comparison *c)
 {
         char text[IP_TEXT];

@@ -1,5 +1,6 @@
-/* What `haven check` says of services on this machine: units that systemd does not have, and those that run nothing
- * themselves, which would be found well with their server dead. */
+/* The part of `haven check` that inspects the systemd units of services on this machine. It warns about units
+ * that are missing or masked, and about wrapper units, which would appear healthy after their server had
+ * failed. */
 #include "cli/offline.h"
 
 #include "agent/run.h"
@@ -12,7 +13,8 @@
 
 #define LIMIT span_s(5)
 
-/* The value of "NAME=VALUE", a line of its own; "" without it. Valid until the next call. */
+/* Returns the value from the line "NAME=VALUE" in `properties`, or "" if there is no such line. The result is
+ * valid until the next call. */
 static const char *property(const char *properties, const char *name)
 {
         static char value[2048];
@@ -26,7 +28,8 @@ static const char *property(const char *properties, const char *name)
         return value;
 }
 
-/* Debian's postgresql.service is one that only pulls postgresql@15-main.service. The first such in `wants`; NULL: none. */
+/* Returns the first instance of `unit` in the space-separated list `wants`, or NULL. Modifies `wants`. For
+ * example, Debian's postgresql.service only pulls in postgresql@15-main.service. */
 static const char *find_instance(const char *unit, char *wants)
 {
         size_t n = strcspn(unit, ".");
@@ -52,7 +55,7 @@ static void look_at(const struct config_group *g, const struct config_resource *
 
         text_format(path, sizeof(path), "PATH=%s", own_path ? own_path : "/usr/sbin:/usr/bin:/sbin:/bin");
         if (agent_run(&run) != 0 || run.status != 0)
-                return; /* no systemd runs here */
+                return; /* systemd is not running on this machine. */
         if (strcmp(property(output, "LoadState"), "not-found") == 0)
                 fprintf(stderr,
                         "on this machine: group %s: service %s: systemd unit %s does not exist; install "

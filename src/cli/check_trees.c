@@ -1,4 +1,5 @@
-/* What `haven check` says of things in a mirrored tree that a mirror leaves alone. */
+/* The part of `haven check` that warns about content of a mirrored directory that is not replicated like
+ * ordinary files, such as databases and disk images in use. */
 #include "cli/offline.h"
 
 #include "base/text.h"
@@ -14,8 +15,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define NAMES 10000   /* that are looked at: who asks does not want to wait for all of a large tree */
-#define LEAST 1048576 /* bytes that a disk has */
+/* Maximum number of entries to examine, so that the user does not have to wait for the scan of a large
+ * tree. */
+#define NAMES 10000
+#define LEAST 1048576 /* minimum size in bytes of a disk image or SQLite file that is reported */
 
 static bool is_run(const FTSENT *e)
 {

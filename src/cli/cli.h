@@ -1,6 +1,8 @@
-/* cli.h - haven(8): one table of commands that is dispatch, usage text and completion at once.
+/* Declarations shared by all parts of haven(8), the command-line tool. A single table of commands drives
+ * dispatch, the usage text and shell completion.
  *
- * A command gets its words and options parsed and counted; what it returns is the exit status. */
+ * A command's function receives its options already parsed and its positional arguments ("words") already
+ * counted. It returns the exit status. */
 #pragma once
 
 #include <jansson.h>
@@ -18,13 +20,15 @@ enum cli_status {
         CLI_NOT_DONE = 1, /* one line on stderr says why and what to do */
         CLI_USAGE = 2,
         CLI_NO_DAEMON = 3,
-        CLI_HEALTH_UNKNOWN = 3, /* of `haven health`, for which 1 and 2 describe the cluster */
-        /* Of `haven run`, as timeout(1) has them: what the command itself answers is told apart. */
+        CLI_HEALTH_UNKNOWN = 3, /* only for `haven health`, whose statuses 1 and 2 describe the cluster */
+        /* Statuses of `haven run`. As with timeout(1), these values are distinct from the usual exit statuses
+         * of the command that is run. */
         CLI_GROUP_LEFT = 124,
         CLI_NOT_RUN = 125,
 };
 
-/* Options of commands: bits of command.options, and the index of their value. */
+/* The options of all commands. Each value is a bit number in `command.options`, and an index into the arrays
+ * of `struct arguments`. */
 enum cli_option {
         OPTION_HELP,
         OPTION_JSON,
@@ -73,70 +77,77 @@ enum cli_option {
 struct arguments {
         const char *socket;
         bool given[OPTIONS];
-        const char *value[OPTIONS]; /* of options that take one */
-        int count;                  /* words that are no options */
-        char **word;                /* NULL-terminated */
+        const char *value[OPTIONS]; /* for options that take a value */
+        int count;                  /* number of positional arguments */
+        char **word;                /* the positional arguments, NULL-terminated */
 };
 
 struct command {
         const char *name;
-        const char *arguments; /* as in the usage: capitals are to be replaced, [] may be left out */
+        /* The arguments as shown in the usage text: placeholders in capitals, optional parts in []. */
+        const char *arguments;
         int words_min;
         int words_max;
         uint64_t
-                options; /* 1 << enum cli_option. Without OPTION_JSON here, --json prints the object of result.h */
+                /* Allowed options, each as 1 << enum cli_option. If OPTION_JSON is not among them, --json
+                 * prints the generic object of result.h. */
+                options;
         const char *summary;
-        const char *help; /* what it does, and examples */
+        const char *help; /* description and examples for --help */
         enum cli_status (*run)(const struct command *command, const struct arguments *a);
 };
 
-/* NULL-name-terminated, in the order of the usage text. */
+/* All commands in the order of the usage text, terminated by an entry whose name is NULL. */
 extern const struct command commands[];
 
 const struct command *command_find(const char *name);
-/* The name of the command that is likely meant by a mistyped one, or NULL. */
+/* Returns the name of the command that is most similar to a mistyped name, or NULL. */
 const char *command_nearest(const char *name);
-/* CLI_USAGE, except for `haven health`, where that value means an outage. */
+/* Returns the exit status for a usage error. This is CLI_USAGE, except for `haven health`, where that value
+ * means an outage. */
 enum cli_status command_usage_status(const struct command *command);
 /* Prints the reason and how to ask for help on stderr. Returns command_usage_status(). */
 enum cli_status command_usage_error(const struct command *command, const char *format, ...)
         __attribute__((format(printf, 2, 3)));
 /* Prints "haven: REASON" on stderr. Returns CLI_NOT_DONE. */
 enum cli_status cli_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
-/* Whether all that was printed has arrived; else it has said why not. For what goes on printing: without SIGPIPE, as below
- * systemd, nothing else tells that its reader has gone. */
+/* Flushes stdout. Returns CLI_DONE if all output was written, and otherwise prints the reason. Commands that
+ * keep printing must call this function: if SIGPIPE is ignored, as under systemd, nothing else reveals that
+ * the reader has exited. */
 enum cli_status cli_flush(void);
 
-/* Sorts options from words. CLI_DONE, or a usage error after saying why. `argv` starts behind the command's name;
- * its order changes. */
+/* Separates options from positional arguments. Returns CLI_DONE, or prints a usage error and returns its
+ * status. `argv` starts after the command's name, and is rearranged. */
 enum cli_status arguments_parse(const struct command *command, int argc, char **argv, struct arguments *ret);
-/* Without the leading dashes. */
+/* Returns the long name of an option, without the leading dashes. */
 const char *arguments_option_name(enum cli_option option);
 void usage_print(FILE *to);
 void usage_print_command(const struct command *command, FILE *to);
-/* The options of the command that begin like `start`, one a line. */
+/* Prints the command's options that begin with `start`, one per line. */
 void complete_options(const struct command *c, const char *start, FILE *to);
-/* `haven --complete WORD...`: what may stand in place of the last word, one a line. A word that is a file is
- * left to the shell: nothing is printed. */
+/* Implements `haven --complete WORD...`: prints the completions of the last word, one per line. Prints
+ * nothing if that word is a file name, which the shell completes itself. */
 void complete_print(const char *socket, int count, char **word, FILE *to);
 
-/* Whether stdout is a terminal that knows codes for cursor and colours, */
+/* Returns true if stdout is a terminal that supports escape codes for the cursor and colors. */
 bool cli_screen(void);
-/* and whether it wants these (NO_COLOR unset). */
+/* Returns true if stdout is such a terminal (see cli_screen()) and NO_COLOR is not set. */
 bool cli_colour(void);
 
-/* A member of an answer; "" or 0 where there is none of that kind. */
+/* Return a member of a JSON object, or "" or 0 if the member is missing or has another type. */
 const char *cli_text(const json_t *object, const char *member);
 long long cli_number(const json_t *object, const char *member);
-/* Whether it is one of the words, which blanks part: a node of those on which a group has failed. */
+/* Returns true if `word` is in the space-separated list `words`, such as the list of nodes on which a group
+ * has failed. */
 bool cli_has_word(const char *words, const char *word);
-/* Whoever sits there, also behind sudo: for the record. Valid until the next call. */
+/* Returns the name of the user who runs the command, or of the original user under sudo, for use in records.
+ * The result is valid until the next call. */
 const char *cli_who(void);
 
 enum cli_status command_status(const struct command *command, const struct arguments *a);
-/* Its exit status is an enum view_health. */
+/* Returns an enum view_health as the exit status. */
 enum cli_status command_health(const struct command *command, const struct arguments *a);
-/* One look by the check that is written there, KIND { ... }. */
+/* Runs a health check once. `check` is its configuration section, written as KIND { ... }. */
 enum cli_status command_try(const char *check, bool as_json);
 enum cli_status command_checks(const struct command *command, const struct arguments *a);
 enum cli_status command_agents(const struct command *command, const struct arguments *a);
@@ -164,7 +175,8 @@ enum cli_status command_confirm(const struct command *command, const struct argu
 enum cli_status command_apply(const struct command *command, const struct arguments *a);
 /* Runs `haven apply PATH` in a child process. Returns whether it has succeeded. */
 bool apply_file(const char *socket, const char *path);
-/* Whether `haven confirm` refers to a `haven apply --confirm`, and its work in that case. */
+/* apply_is_unconfirmed() returns true if a `haven apply --confirm` is waiting for confirmation. In that case,
+ * `haven confirm` calls apply_confirm(). */
 bool apply_is_unconfirmed(const struct arguments *a);
 enum cli_status apply_confirm(const struct arguments *a);
 enum cli_status command_rotate_key(const struct command *command, const struct arguments *a);
@@ -184,7 +196,7 @@ enum cli_status command_disk(const struct command *command, const struct argumen
 enum cli_status command_files(const struct command *command, const struct arguments *a);
 enum cli_status command_firewall(const struct command *command, const struct arguments *a);
 enum cli_status command_active(const struct command *command, const struct arguments *a);
-/* Its exit status may also be that of the command it ran. */
+/* May also return the exit status of the command that it ran. */
 enum cli_status command_run(const struct command *command, const struct arguments *a);
 enum cli_status command_lock(const struct command *command, const struct arguments *a);
 enum cli_status command_help(const struct command *command, const struct arguments *a);

@@ -1,3 +1,5 @@
+/* The test client of `haven drill`: a thread that connects to an address repeatedly, and measures the gaps
+ * between the responses. */
 #include "cli/client.h"
 
 #include "base/ip.h"
@@ -12,19 +14,19 @@
 #include <unistd.h>
 
 #define EVERY_MS       10
-#define ASKED_MAX      100          /* connections without an answer yet: a second's */
-#define MISSING        span_ms(100) /* an answer that takes longer counts as a gap */
-#define PORT_OF_NO_ONE 9            /* discard: refused wherever a node has the address */
+#define ASKED_MAX      100          /* maximum number of pending connections: one second's worth */
+#define MISSING        span_ms(100) /* a longer time between two responses counts as a gap */
+#define PORT_OF_NO_ONE 9 /* the discard port; any node that has the address refuses the connection */
 
 struct client {
         struct sockaddr_storage address;
         socklen_t size;
-        bool any; /* a refusal is an answer too */
+        bool any; /* a refused connection also counts as a response */
         pthread_t thread;
-        pthread_mutex_t lock; /* for all below */
+        pthread_mutex_t lock; /* protects all fields below */
         bool ends;
-        instant last;      /* answer; 0: none yet */
-        instant gap_ended; /* the last one longer than MISSING */
+        instant last;      /* time of the last response; 0 if there was none */
+        instant gap_ended; /* end of the last gap that was longer than MISSING */
         span longest;
 };
 
@@ -65,7 +67,8 @@ static void judge(struct client *c, int error)
                 note_answer(c);
 }
 
-/* A connection that waits for its answer; -1: it has one, or cannot be asked for. */
+/* Starts a connection attempt. Returns its descriptor while the attempt is pending, or -1 if it has already
+ * succeeded or failed. */
 static int ask_once(struct client *c)
 {
         int fd = socket(c->address.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
@@ -75,7 +78,7 @@ static int ask_once(struct client *c)
         int error = connect(fd, (const struct sockaddr *)&c->address, c->size) == 0 ? 0 : errno;
         if (error == EINPROGRESS)
                 return fd;
-        judge(c, error); /* of this machine itself */
+        judge(c, error); /* An immediate result comes from this machine itself. */
         close(fd);
         return -1;
 }
@@ -97,7 +100,7 @@ static bool has_ended(struct client *c)
         return ends;
 }
 
-/* A place for each connection; the oldest gives way. */
+/* The client thread. Pending connections are kept in a ring, in which a new attempt replaces the oldest. */
 static void *run(void *user)
 {
         struct client *c = user;

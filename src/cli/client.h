@@ -1,5 +1,5 @@
-/* client.h - a client with a stop-watch: opens a connection to a service every few milliseconds, in a thread
- * of its own, and knows for how long there was no answer. */
+/* A test client that measures how long a service is unreachable, for `haven drill`. A separate thread opens a
+ * TCP connection every few milliseconds, and records the gaps between the responses. */
 #pragma once
 
 #include "base/instant.h"
@@ -8,20 +8,23 @@
 
 struct client;
 
-/* Whether an interface of this machine has the address: only then may a client be aimed at it. havend may run
- * in another network than the one who asks it, where the address is somebody else's. */
+/* Returns true if an interface of this machine has the address. A client may only be pointed at such an
+ * address: havend may run in another network namespace than the caller, and in the caller's network the
+ * address may belong to an unrelated host. */
 bool client_is_own(const char *address);
 
-/* `address` is numeric, and has been this machine's. With port 0, no service is known: then also a refusal is
- * an answer, of the node. NULL: no address, or no thread. */
+/* Starts a client. `address` must be numeric, and must have passed client_is_own(). Port 0 means that no
+ * service is known; a refused connection then also counts as a response from the node. Returns NULL if the
+ * address is invalid or the thread cannot be created. */
 struct client *client_new(const char *address, int port);
 void client_free(struct client *c);
 
-/* Whether there has been an answer since client_new(). */
+/* Returns true if there has been a response since client_new(). */
 bool client_answered(struct client *c);
-/* Forgets the gaps so far. */
+/* Starts a new measurement by resetting the longest gap. */
 void client_begin(struct client *c);
-/* Whether for so long no answer has been missing. */
+/* Returns true if responses have arrived without a gap for at least `time`. */
 bool client_quiet(struct client *c, span time);
-/* The longest time between two answers since client_begin(), the present one included. */
+/* Returns the longest time between two responses since client_begin(), including a gap that has not ended
+ * yet. */
 span client_longest(struct client *c);

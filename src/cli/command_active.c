@@ -1,3 +1,5 @@
+/* `haven active`: reports whether a group runs on this node, by reading havend's status file through
+ * libhaven. Also implements here.h. */
 #include "cli/here.h"
 
 #include "base/text.h"
@@ -26,7 +28,9 @@ void here_say(const char *directory, const char *group, int error)
 {
         if (error == -ENOENT)
                 cli_fail("group '%s' does not exist; 'haven status' lists the groups", group);
-        else if (error && isatty(STDERR_FILENO)) /* a timer asks each minute, also where havend is stopped */
+        /* Stay quiet without a terminal: a timer may run this command every minute, even where havend is
+         * stopped. */
+        else if (error && isatty(STDERR_FILENO))
                 cli_fail(
                         "havend is not running on this machine (checked in %s), so group %s is not active here",
                         directory, group);

@@ -23,7 +23,8 @@ static const char *run_file(const struct arguments *a, const char *name, char pa
         return path;
 }
 
-/* Consumes `arguments`. Returns only on failure. */
+/* Replaces this process with haven-admin, which runs the command `name`. Consumes `arguments`. Returns only
+ * on failure. */
 static enum cli_status become_admin(const struct arguments *a, const char *name, json_t *arguments)
 {
         char program[PATH_SIZE], run_dir[2 * PATH_SIZE];
@@ -114,7 +115,7 @@ enum cli_status apply_confirm(const struct arguments *a)
 
         if (!result_is_open())
                 return become_admin(a, "confirm", json_object());
-        /* This process must remain in order to print the JSON result. */
+        /* Run haven-admin in a child, because this process must remain to print the JSON result. */
         pid_t pid = fork();
         if (pid == 0)
                 _exit(become_admin(&(struct arguments){.socket = a->socket}, "confirm", json_object()));

@@ -1,3 +1,5 @@
+/* `haven agents`: lists the installed OCF agents, or describes one of them. The option --try is implemented
+ * in agents_try.c. */
 #include "cli/agents.h"
 
 #include "base/text.h"
@@ -7,8 +9,8 @@
 
 #define WIDTH 96
 
-/* The words of one paragraph, filled anew: agents break and indent their lines as their source does. Returns
- * where the next one begins. */
+/* Prints one paragraph, wrapped to WIDTH, because an agent's description has the line breaks and indentation
+ * of its source code. Returns the start of the next paragraph. */
 static const char *print_paragraph(const char *text, int indent)
 {
         int column = 0;
@@ -26,7 +28,7 @@ static const char *print_paragraph(const char *text, int indent)
                 printf("%*s%s", column ? 1 : indent, "", word);
                 column += n + 1;
                 text += n;
-                /* a blank line with blanks in it parts paragraphs, too */
+                /* A line that contains only whitespace also separates paragraphs. */
                 const char *next = text + strspn(text, " \t\r");
                 if (*next == '\n' && next[1 + strspn(next + 1, " \t\r")] == '\n')
                         break;
@@ -92,7 +94,7 @@ static void print_times(const json_t *meta)
         putchar('\n');
 }
 
-/* The section that one begins with. */
+/* Prints a minimal `ocf` section as a starting point for the user. */
 static void print_example(const char *agent, const json_t *meta)
 {
         const json_t *p;
@@ -188,10 +190,11 @@ enum cli_status command_agents(const struct command *command, const struct argum
                 return agents_try(a, a->value[OPTION_TRY], word);
         if (!word)
                 return list(a->given[OPTION_JSON]);
-        word = strncmp(word, "ocf:", 4) == 0 ? word + 4 : word; /* as Pacemaker's tools write it */
+        /* Accept the prefix that Pacemaker's tools use. */
+        word = strncmp(word, "ocf:", 4) == 0 ? word + 4 : word;
         if (strchr(word, ':'))
                 return explain(word, a->given[OPTION_JSON]);
-        /* most are of this provider */
+        /* Default to the provider "heartbeat", which supplies most agents. */
         char agent[128];
         snprintf(agent, sizeof(agent), "heartbeat:%s", word);
         return explain(agent, a->given[OPTION_JSON]);

@@ -1,3 +1,6 @@
+/* `haven check`: validates a configuration file, and explains in plain text what it means, such as the quorum
+ * and the failover behavior. The check_*.c files inspect this machine. This file also loads the configuration
+ * for other commands (offline.h). */
 #include "cli/agents.h"
 
 #include "base/duration.h"
@@ -54,7 +57,8 @@ static void print_span(const char *before, span s)
         printf("%s%s", before, duration_readable(s, text));
 }
 
-/* havend -n may say it; whoever starts havend plainly hears it here. */
+/* Warns if the host name matches no node. This is not an error, because havend can be given the node name
+ * with -n. */
 static void print_self(const struct config *c)
 {
         char host[HOST_NAME_MAX + 1] = "";
@@ -104,7 +108,7 @@ static void print_replicas(const struct config *c, const struct config_group *g,
                 printf("  synchronous-strict: if no synchronous replica is available, commits wait until one is\n");
 }
 
-/* What the failure of a node costs a group with a database. */
+/* Prints how a node failure affects a group with a replicated database. */
 static void print_copy(const struct config *c, const struct config_group *g,
                        const struct config_resource *copy)
 {
@@ -125,7 +129,7 @@ static void print_copy(const struct config *c, const struct config_group *g,
         print_replicas(c, g, copy);
 }
 
-/* What a takeover may cost of files that each node has on a disk of its own. */
+/* Prints how many changes to mirrored directories a failover can lose. */
 static void print_mirrors(const struct config_group *g)
 {
         for (size_t i = 0; i < g->resource_count && g->node_count > 1; i++) {
@@ -137,7 +141,7 @@ static void print_mirrors(const struct config_group *g)
         }
 }
 
-/* What the few words about a group mean, in a sentence. */
+/* Prints a sentence that explains the group's placement and failover settings. */
 static void print_group(const struct config *c, const struct config_group *g)
 {
         bool by_hand;
@@ -187,8 +191,8 @@ static void print_group(const struct config *c, const struct config_group *g)
         print_mirrors(g);
 }
 
-/* What this set of nodes can promise, in the words that `haven status` has; and what their number asks for.
- */
+/* Prints whether the quorum prevents split brain, in the terms that `haven status` uses, and what a different
+ * number of nodes would require. */
 static void print_promise(const struct config *c)
 {
         const char *kind = arbiter_kind_name(c->arbiter.kind);
@@ -215,8 +219,9 @@ static void print_promise(const struct config *c)
                        kind);
 }
 
-/* What a death costs whoever asks for an address. Measured, what follows the silence takes some milliseconds
- * (bench/failover --pieces), but for what services need to start. */
+/* Prints how long a node failure interrupts the clients of a virtual IP. After the failure timeout, a
+ * failover takes a few milliseconds (measured with bench/failover --pieces) plus the start time of the
+ * services. */
 static void print_takeover(const struct config *c)
 {
         if (c->node_count < 2 || c->group_count == 0)
@@ -235,7 +240,7 @@ static void print_takeover(const struct config *c)
         printf("; a failover then takes a few milliseconds plus the start time of the services\n");
 }
 
-/* What the arbiter's disk must be able to, and what a takeover by it costs. */
+/* Prints the latency that the arbiter disk must achieve, and how long a failover takes with that arbiter. */
 static void print_disk(const struct config *c)
 {
         struct disk_needs need = offline_disk_needs(c);
@@ -254,7 +259,8 @@ static void print_disk(const struct config *c)
         putchar('\n');
 }
 
-/* What each serial line can carry: the one link that a heartbeat can fill. */
+/* Prints how long a heartbeat takes on each serial line, the only type of link that heartbeats can
+ * saturate. */
 static void print_lines(const struct config *c)
 {
         for (int l = 0; l < (int)c->link_count; l++)
@@ -280,8 +286,8 @@ static void print_depends(const char *before, char *const *depends)
                 printf("%s%s", before, *depends);
 }
 
-/* "http page every 5s, down within 16s": of a death just after a look, noticed by `fall` looks that time out.
- */
+/* Prints a check's interval and its worst-case detection time. In the worst case, the service fails just
+ * after a probe, and `fall` probes must then time out. */
 static void print_watch_check(const struct config_watch_check *w)
 {
         const struct config_check *k = w->check[0];
@@ -309,7 +315,7 @@ static void print_service(const struct config_watch *w, const struct config_serv
         putchar('\n');
 }
 
-/* What is looked at, from where, and whether anybody is told. */
+/* Prints what a `watch` section monitors, from which node, and when it sends alerts. */
 static void print_watch(const struct config_watch *w)
 {
         printf("watch %s: %zu host%s, checked from ", w->name, w->host_count, w->host_count == 1 ? "" : "s");
@@ -333,8 +339,10 @@ static void print_watches(const struct config *c)
 
 #define HOLDS_LITTLE span_ms(50)
 
-/* The core reads a new file beside its loop, and takes it over in one turn, in which no heartbeat leaves it:
- * measured, that costs two fifths of what the reading does, and that has been done here just now. */
+/* Warns if a reload could delay heartbeats enough to cause a failover. haven-core parses a new configuration
+ * in a worker thread, but applies it in one event loop iteration, during which no heartbeat is sent.
+ * Measurements show that applying takes two fifths of the parsing time. This process has just parsed the
+ * file, so its CPU time serves as the estimate. */
 static void print_reload(const struct config *c)
 {
         struct timespec used;
@@ -383,7 +391,8 @@ enum cli_status command_check(const struct command *command, const struct argume
         }
         bool good = a->given[OPTION_PRINT] || check_files(c, a->count == 0);
         good = (a->given[OPTION_PRINT] || check_director_files(c)) && good;
-        bool itself = a->given[OPTION_PRINT] || check_agents(c); /* what agents are given stands in it */
+        /* Agent parameters are part of the file, so an error in them makes the file itself invalid. */
+        bool itself = a->given[OPTION_PRINT] || check_agents(c);
         if (itself && a->given[OPTION_VALIDATE])
                 itself = validate_agents(a, c);
         if (!good || !itself) {

@@ -1,4 +1,5 @@
-/* What is checked: the list, and what people say about it. */
+/* `haven checks`, which lists the health checks and their results, and the commands such as `haven ack` and
+ * `haven silence` with which operators control alerts. */
 #include "cli/connection.h"
 
 #include "api/view_json.h"
@@ -13,7 +14,8 @@
 #include <string.h>
 #include <unistd.h>
 
-/* What checked machines and people wrote is in it: it drives no terminal. */
+/* Like printf(), but neutralizes terminal control characters, because the text comes from monitored servers
+ * and from operators. */
 __attribute__((format(printf, 1, 2))) static void print_part(const char *format, ...)
 {
         char part[1024];
@@ -112,7 +114,8 @@ static enum cli_status print_all(const json_t *view, const json_t *checks)
         return CLI_DONE;
 }
 
-/* The checks of the groups stand in the status, all that is watched in an answer of its own. */
+/* Sends two requests: the checks of the groups are part of the status, while the monitored services require
+ * the request "checks". */
 enum cli_status command_checks(const struct command *command, const struct arguments *a)
 {
         json_t *status, *answer, *checks;

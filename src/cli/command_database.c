@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-#define CHOICE_LIMIT span_s(15) /* for the leader to hear of the adopted data */
+#define CHOICE_LIMIT span_s(15) /* time allowed for the cluster leader to learn of the adopted data */
 
 static json_t *describe(struct database_run *run, const char *node)
 {

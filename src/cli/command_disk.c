@@ -1,4 +1,5 @@
-/* haven disk: prepares the area of the disk arbiter, and shows what is in it. */
+/* `haven disk`: initializes the disk arbiter's area on a shared disk, and shows its contents. The actions
+ * `measure` and `clear` are in disk_measure.c and disk_clear.c. */
 #include "cli/offline.h"
 
 #include "base/duration.h"
@@ -16,18 +17,18 @@
 #include <time.h>
 #include <unistd.h>
 
-#define WATCH_S 2 /* nodes that use the area write to it more often */
+#define WATCH_S 2 /* how long to watch for writes; a node that uses the area writes more often than this */
 #define CHUNK   (64 * DISK_BLOCK)
 
 static _Alignas(DISK_BLOCK) uint8_t records[DISK_NODES_MAX][2 * DISK_RECORD];
 static _Alignas(DISK_BLOCK) uint8_t zeros[CHUNK];
 
-/* The newest record of each node, as far as it can be read without the key. */
+/* The newest record of one node, decoded without the cluster key and therefore not authenticated. */
 struct slot {
         enum disk_refusal is;
         struct disk_record record;
         enum disk_refusal life_is;
-        struct disk_life life; /* of its haven-pill */
+        struct disk_life life; /* the record that the node's haven-pill writes */
 };
 
 static int read_slots(const struct area *a, const struct disk_header *h, struct slot *ret_slot)
@@ -73,7 +74,8 @@ static bool read_header(const struct area *a, struct disk_header *ret_header, en
 
 /* --- init --- */
 
-/* A new file for the area, as long as it has to be. Anything but a file stays as it is. */
+/* Creates a file of the required size if `path` is missing or is an empty file. Leaves anything else, such as
+ * a device, unchanged. Returns 0 or a negative errno. */
 static int make_file(const char *path, uint64_t bytes)
 {
         struct stat is;
@@ -82,7 +84,7 @@ static int make_file(const char *path, uint64_t bytes)
         if (!absent && (!S_ISREG(is.st_mode) || is.st_size != 0))
                 return 0;
         if (absent && strncmp(path, "/dev/", 5) == 0)
-                return -ENOENT; /* a device that is not there is no reason for a file */
+                return -ENOENT; /* Do not create a file in place of a missing device. */
         int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
         if (fd == -1)
                 return -errno;
@@ -91,7 +93,8 @@ static int make_file(const char *path, uint64_t bytes)
         return -error;
 }
 
-/* Mounted, or a part of something that runs: the kernel knows (O_EXCL on a block device, open(2)). */
+/* Returns true if the block device is mounted or otherwise in use by the system, as the kernel reports for
+ * O_EXCL (see open(2)). */
 static bool is_in_use(const char *path)
 {
         int fd = open(path, O_RDONLY | O_EXCL | O_CLOEXEC);
@@ -113,7 +116,7 @@ static bool written_meanwhile(const struct area *a, const struct disk_header *h,
                 if (look)
                         sleep(WATCH_S);
                 if (read_slots(a, h, look ? after : before) != 0)
-                        return false; /* what cannot be read is no reason to leave it as it is */
+                        return false; /* An unreadable area is no reason to refuse initialization. */
                 for (uint8_t i = 0; i < h->node_count; i++)
                         for (uint8_t j = 0; j < h->node_count; j++)
                                 if (area_read_mail(a, i, j, bytes, &n) == 0)
@@ -130,7 +133,7 @@ static bool written_meanwhile(const struct area *a, const struct disk_header *h,
         return false;
 }
 
-/* What speaks against writing there. `path` for people. */
+/* Checks that the area can safely be initialized. Returns CLI_DONE, or prints the reason for refusing. */
 static enum cli_status refuse_init(const struct area *a, const char *path, uint8_t nodes, bool force)
 {
         char what[AREA_TEXT];
@@ -188,11 +191,11 @@ static int write_area(const struct area *a, const struct config *c, uint8_t node
         }
         if (shown)
                 fputs("\r\033[K", stderr);
-        disk_header_encode(&h, block); /* last: before it, there is no area */
+        disk_header_encode(&h, block); /* Write the header last, because the header makes the area valid. */
         return error ? error : area_write(a, 0, block, sizeof(block));
 }
 
-/* 0: the option makes no sense. */
+/* Returns the number of nodes to reserve space for, or 0 if --nodes is out of range. */
 static uint8_t wanted_room(const struct arguments *a, const struct config *c)
 {
         int nodes = a->given[OPTION_NODES] ? atoi(a->value[OPTION_NODES]) : (int)c->node_count;

@@ -1,4 +1,5 @@
-/* haven drill: a failover on purpose, measured by a client on the node that the group leaves. */
+/* `haven drill`: a failover test. The command runs on the active node, simulates a failure of the group
+ * there, measures the outage with a test client (client.h), and moves the group back. */
 #include "cli/client.h"
 #include "cli/connection.h"
 
@@ -11,10 +12,10 @@
 #include <string.h>
 #include <time.h>
 
-#define ANSWERS_WITHIN span_s(2)    /* before anything is done */
-#define QUIET          span_ms(500) /* without a gap: it is served again */
-#define MOVES_WITHIN   span_s(80)   /* havend ends a drill after 90 */
-#define RETURNS_ALONE  span_s(3)    /* with failback = auto; else it is moved */
+#define ANSWERS_WITHIN span_s(2)    /* the service must respond within this time before the test starts */
+#define QUIET          span_ms(500) /* time without a gap after which the service counts as restored */
+#define MOVES_WITHIN   span_s(80)   /* below the 90 s after which havend ends a drill */
+#define RETURNS_ALONE  span_s(3)    /* time to wait for an automatic failback before moving the group back */
 
 struct drill {
         const struct arguments *a;
@@ -24,7 +25,7 @@ struct drill {
         span outage;
 };
 
-/* Sends a step; what havend says about it is in `text`. */
+/* Sends one step of the drill to havend, and copies the text of the response to `text`. */
 static enum cli_status step(const struct drill *d, const char *what, span outage, char *text, size_t size)
 {
         char lasts[SPAN_TEXT];
@@ -47,7 +48,8 @@ static void pause_ms(int ms)
         nanosleep(&(struct timespec){.tv_nsec = ms * 1000000L}, NULL);
 }
 
-/* "ADDRESS PORT", as havend has said it. */
+/* Starts the test client, and waits for its first response. `target` is havend's answer in the form "ADDRESS
+ * PORT". */
 static enum cli_status open_client(struct drill *d, const char *target)
 {
         const char *wanted = d->a->value[OPTION_PORT];
@@ -76,8 +78,8 @@ static enum cli_status open_client(struct drill *d, const char *target)
                 address, port);
 }
 
-/* Where the group is started now, into `node`; "" while it is not. `ret_lost`: the other node could not start
- * it. */
+/* Stores in `node` the node on which the group is started, or "" if it is not started. Sets *ret_lost if the
+ * target node could not start the group. */
 static enum cli_status where(const struct drill *d, char node[NAME_SIZE], bool *ret_lost)
 {
         struct view *v = calloc(1, sizeof(*v));
@@ -101,8 +103,9 @@ static enum cli_status where(const struct drill *d, char node[NAME_SIZE], bool *
         return status;
 }
 
-/* Until it is started there (NULL: anywhere) and the client has had its answers for a while. CLI_NOT_DONE: it
- * will not be, or not in time. */
+/* Waits until the group is started on `node`, or on any node if `node` is NULL, and the client has received
+ * responses without a gap for QUIET. Returns CLI_NOT_DONE if the group fails to start there, or on
+ * timeout. */
 static enum cli_status wait_served(const struct drill *d, const char *node, span within)
 {
         instant until = instant_add(instant_now(), within);
@@ -122,8 +125,8 @@ static enum cli_status wait_served(const struct drill *d, const char *node, span
         return CLI_NOT_DONE;
 }
 
-/* The other node could not serve it: this one is fit again, and what failed is forgotten, so that it is
- * served. */
+/* Restores the service after the target node failed to run the group. Ends the drill, which makes this node
+ * eligible again, and clears the group's recorded failures. */
 static enum cli_status recover(struct drill *d)
 {
         char text[200], outage[DURATION_TEXT];
@@ -147,7 +150,7 @@ static enum cli_status recover(struct drill *d)
                 d->to, d->group, duration_readable(client_longest(d->client), outage));
 }
 
-/* The group fails, and is served by another node. */
+/* Simulates the failure, waits until another node serves the group, and reports the outage to havend. */
 static enum cli_status fail_over(struct drill *d)
 {
         char text[200];

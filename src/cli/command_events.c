@@ -1,3 +1,4 @@
+/* `haven events`: prints the event log of this node or of all nodes, and optionally follows new events. */
 #include "cli/connection.h"
 
 #include "api/request.h"
@@ -8,7 +9,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define PATIENCE_ALL_S 60 /* other nodes are asked, by what heartbeats have room for */
+/* The timeout for --all is long, because the events of other nodes arrive in the spare space of
+ * heartbeats. */
+#define PATIENCE_ALL_S 60
 #define COUNT_MOST     1000
 #define COUNT_ALL_MOST 200
 
@@ -24,17 +27,18 @@ static void print_event(const struct arguments *a, const json_t *json)
         }
 }
 
-/* What is asked for, and what has come of it. */
+/* The state of one `haven events` command. */
 struct reading {
         const struct arguments *a;
         struct connection connection;
-        const char *about; /* a group's or a node's name; NULL: all */
-        json_t *past;      /* kept until the last has come; NULL: each is printed at once */
-        size_t most;       /* so many of `past` are wanted */
-        json_int_t last;   /* the number of the newest */
+        const char *about; /* group or node name to filter by; NULL for all events */
+        json_t *past;      /* events buffered until the last one has arrived; NULL to print each at once */
+        size_t most;       /* maximum number of events to keep in `past` */
+        json_int_t last;   /* number of the newest event received */
 };
 
-/* Of several nodes: who wrote each stands in a column, and who has not answered on stderr. */
+/* Prints the buffered events, with a column for the node that recorded each. Reports on stderr the nodes in
+ * `silent`, which did not answer. */
 static void print_past(const struct reading *r, const json_t *silent)
 {
         struct view_event e;
@@ -69,7 +73,7 @@ static void print_past(const struct reading *r, const json_t *silent)
                         r->about);
 }
 
-/* `count`: how many of the past; with `follow` all that is new, too. */
+/* Requests the last `count` events and, with `follow`, all future events. */
 static void send_request(struct reading *r, bool follow, int count)
 {
         json_t *request = json_pack("{s:s, s:b, s:i}", "command", "events", "follow", follow, "count", count);
@@ -78,10 +82,11 @@ static void send_request(struct reading *r, bool follow, int count)
                 json_object_set_new(request, "all", json_true());
         else if (r->last)
                 json_object_set_new(request, "after", json_integer(r->last));
-        connection_send(&r->connection, request); /* if that fails, reading tells why */
+        connection_send(&r->connection, request); /* If sending fails, the next read reports the error. */
 }
 
-/* The next line of havend's, which is waited for; NULL: it has said why there is none. */
+/* Waits for the next line from havend, and returns it as a new reference. On failure, prints the reason, sets
+ * *ret_status and returns NULL. */
 static json_t *next_line(struct reading *r, enum cli_status *ret_status)
 {
         json_t *line;
@@ -89,10 +94,12 @@ static json_t *next_line(struct reading *r, enum cli_status *ret_status)
 
         *ret_status = CLI_DONE;
         while (!(line = connection_next(&r->connection, &bad)) && !bad && *ret_status == CLI_DONE) {
-                *ret_status = cli_flush(); /* whoever reads us through a pipe waits for what has come */
+                /* Flush before blocking, because a reader on a pipe is waiting for the events so far. */
+                *ret_status = cli_flush();
                 int error = *ret_status == CLI_DONE ? connection_fill(&r->connection) : 0;
                 if (error && r->a->given[OPTION_FOLLOW] && !r->past) {
-                        /* another core follows the one that has ended, as after an upgrade: what has happened since comes first */
+                        /* haven-core may have been restarted, for example by an upgrade. Reconnect, and
+                         * request the missed events first. */
                         *ret_status = connection_again(&r->connection, r->a->socket);
                         if (*ret_status == CLI_DONE)
                                 send_request(r, true, r->last ? COUNT_MOST : 0);
@@ -122,7 +129,7 @@ static void take_event(struct reading *r, json_t *event)
                 json_array_remove(r->past, 0);
 }
 
-/* Takes events until havend says that these were all. */
+/* Processes events until havend sends the line that ends the list. */
 static enum cli_status take_events(struct reading *r)
 {
         enum cli_status status;
@@ -167,7 +174,8 @@ enum cli_status command_events(const struct command *command, const struct argum
                 connection_set_patience(&r.connection, all ? PATIENCE_ALL_S : PATIENCE_LOOK_S);
         r.most = (size_t)n;
         r.past = all || r.about ? json_array() : NULL;
-        /* those about one are picked out of all here, also where an earlier havend runs */
+        /* Filtering by group or node is done here, so that it also works with a havend of an earlier
+         * release. */
         send_request(&r, follow && !r.past, r.about ? most : (int)n);
         status = take_events(&r);
         if (status == CLI_DONE && follow && r.past) {

@@ -1,4 +1,5 @@
-/* Power: what cannot be taken back is asked about first, and its end is waited for. */
+/* `haven fence` and `haven confirm-off`. Both commands are irreversible, so they ask for confirmation first.
+ * `haven fence` then waits for the result. */
 #include "cli/connection.h"
 
 #include "api/view_json.h"
@@ -12,8 +13,8 @@
 #include <unistd.h>
 
 #define LOOK_MS 200
-#define BEGIN_S 5   /* for the leader's document to say that it has begun */
-#define FENCE_S 600 /* levels, each with its time-outs */
+#define BEGIN_S 5   /* time allowed for the replicated state to show that fencing has begun */
+#define FENCE_S 600 /* total time allowed; there can be several fencing levels, each with its own timeouts */
 
 static bool agreed(const char *question, const char *node)
 {
@@ -49,7 +50,7 @@ static enum cli_status send_order(const struct command *command, const struct ar
         return status;
 }
 
-/* Into `power` and `text`; false: no answer. */
+/* Fetches the node's fencing state from the status into `power`. Returns false if havend does not answer. */
 static bool look(const struct arguments *a, char power[16], enum cli_status *ret_status)
 {
         json_t *answer, *node;

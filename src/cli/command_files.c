@@ -1,5 +1,6 @@
-/* `haven files`: what mirrors of this node keep aside, and what a person says of them. haven-mirror reads the word from
- * the directory itself, so none of it needs a daemon. */
+/* `haven files`: lists the files that the mirrors of this node have quarantined, and passes an operator's
+ * --force or --accept-loss to a mirror. haven-mirror reads that decision from the directory itself, so the
+ * command does not require a running havend. */
 #include "cli/offline.h"
 
 #include "base/text.h"
@@ -16,8 +17,9 @@
 
 #define PLACES 2
 
-/* In the tree where that is a mount of its own, else beside it (src/mirror/tree.h); in both where it was not always the
- * one or the other, as when its disk was missing for a time. */
+/* Builds the two possible paths of the quarantine directory. It is inside the mirrored tree if the tree is a
+ * mount point, and otherwise next to the tree (src/mirror/tree.h). Both can exist, for example if the tree's
+ * disk was not mounted for some time. */
 static void name_places(const char *path, char aside[static PLACES][PATH_MAX])
 {
         const char *name = strrchr(path, '/') + 1;

@@ -1,3 +1,4 @@
+/* `haven firewall`: prints the firewall rules for one node, which firewall.c generates. */
 #include "cli/firewall.h"
 #include "cli/offline.h"
 

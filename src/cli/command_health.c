@@ -1,4 +1,4 @@
-/* haven health: prints the cluster's list of problems, and exits like a Nagios plugin. */
+/* `haven health`: prints the cluster's list of problems, and exits like a Nagios plugin. */
 #include "cli/connection.h"
 
 #include "api/view_health.h"
@@ -10,10 +10,11 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define TIMEOUT_DEFAULT span_s(8) /* NRPE ends a plugin after 10 s */
+#define TIMEOUT_DEFAULT span_s(8) /* NRPE terminates a plugin after 10 s */
 #define POLL_US         250000
 
-/* NULL, or why the answer has no list of problems. */
+/* Reads the status from havend's response into `v`. Returns NULL on success, or the reason why the response
+ * has no list of problems. */
 static const char *read_health(const json_t *answer, struct view *v)
 {
         if (json_object_get(answer, "witness"))
@@ -26,7 +27,8 @@ static const char *read_health(const json_t *answer, struct view *v)
         return NULL;
 }
 
-/* Repeats the request while the health is unknown. NULL, or why there is no result. */
+/* Requests the status, and repeats the request until `timeout` while the health is unknown. Returns NULL on
+ * success, or the reason why there is no result. */
 static const char *fetch_health(const char *socket, span timeout, struct view *v)
 {
         instant deadline = instant_add(instant_now(), timeout);
@@ -61,7 +63,8 @@ static void print_json(const struct view *v, const char *error)
         json_decref(json);
 }
 
-/* Nagios takes everything after a vertical bar for performance data, so a broken bar replaces it. */
+/* Prints the problems for a monitoring system. Nagios treats everything after a vertical bar as performance
+ * data, so each bar is replaced by a broken bar. */
 static void print_for_plugin(const struct view *v)
 {
         char *text = NULL;

@@ -1,3 +1,4 @@
+/* `haven init`: creates the persistent state of a node. */
 #include "cli/offline.h"
 
 #include "cli/result.h"
@@ -5,7 +6,8 @@
 
 #include <errno.h>
 
-/* It may be written after this, and 'haven check' says what is wrong with it. */
+/* Ignores configuration errors. The configuration may be written after `haven init`, and `haven check`
+ * reports its errors. */
 static void ignore(void *user, const char *file, int line, const char *text)
 {
 }

@@ -1,3 +1,4 @@
+/* `haven keygen`: creates the cluster key file, or performs one step of a manual key rotation. */
 #include "cli/cli.h"
 
 #include "cli/result.h"

@@ -1,5 +1,6 @@
-/* `haven lock`: a command that runs while it has the lock of a name, which one has in the whole cluster. The lock
- * is given back when it ends (src/core/locks.c); the command is ended before the lock is another's. */
+/* `haven lock`: runs a command while holding a named, cluster-wide lock (src/core/locks.c). The lock is
+ * released when the command exits. If the lock is lost, the command is terminated before the lock can be
+ * granted to another holder. */
 #include "cli/here.h"
 #include "cli/run.h"
 
@@ -10,11 +11,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#define LEADER_WAIT span_s(10) /* in which some node leads again, if any can */
+#define LEADER_WAIT span_s(10) /* enough time to elect a new cluster leader, if that is possible */
 #define GRANT_WAIT  span_s(1)  /* even a free lock is granted only after the leader has saved its state */
 #define NAME_MAX_   30
 
-/* "30" are seconds, as of other programs that wait. */
+/* Parses the value of --wait. A plain number means seconds, as in similar programs. */
 static bool take_wait(const char *text, span *ret_wait)
 {
         if (!text)
@@ -28,7 +29,8 @@ static bool take_wait(const char *text, span *ret_wait)
         return span_parse(text, ret_wait) == 0;
 }
 
-/* Not had it. Timers ask on every node each time: only people are told that another has it. */
+/* Explains why the lock was not acquired, and returns the exit status. A lock that is held elsewhere is
+ * reported only on a terminal, because that is the normal case for a timer that runs on every node. */
 static int say_why(const struct run *r, const char *directory, int error)
 {
         const char *name = r->name + 1;
@@ -49,7 +51,8 @@ static int say_why(const struct run *r, const char *directory, int error)
         return conflict ? run_conflict(r) : CLI_NOT_RUN;
 }
 
-/* `waits`: also while another has it. */
+/* Acquires the lock by the deadline `due`, and runs the command. If `waits` is set, keeps waiting while
+ * another program holds the lock. */
 static int take_and_run(struct run *r, const char *directory, bool waits, instant due)
 {
         struct haven_role here;
@@ -59,7 +62,7 @@ static int take_and_run(struct run *r, const char *directory, bool waits, instan
                 if (r->role.state == HAVEN_ACTIVE)
                         return run_command(r, directory);
                 if (r->role.state == HAVEN_AWAY &&
-                    !error) { /* it was ours and is over before we have begun */
+                    !error) { /* The lock was granted, but was lost before the command started. */
                         haven_unlock(r->haven, r->name + 1);
                         continue;
                 }

@@ -1,3 +1,5 @@
+/* `haven lvs`, which shows the tables of the directors (load balancers), and the commands that drain real
+ * servers. */
 #include "cli/connection.h"
 #include "cli/lvs_text.h"
 
@@ -5,12 +7,13 @@
 #include <string.h>
 #include <time.h>
 
-/* Older than this, and it is asked for again, for a second at most. */
+/* If the data in a response is older than OLD_MS, the request is repeated, for one second at most. */
 #define OLD_MS       2000
 #define ASK_AGAIN_MS 100
 #define ASK_MOST     10
 
-/* A large table is read in its own time: the answer says how old what it says is. */
+/* Returns true if the data of an active director is stale. havend reads large tables in the background, and
+ * reports the age of its copy. */
 static bool is_old(const json_t *lvs)
 {
         const json_t *director;

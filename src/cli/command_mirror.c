@@ -13,7 +13,7 @@
 static const struct operation {
         const char *name;
         void (*run)(struct mirror_run *run);
-        uint64_t options; /* besides --json */
+        uint64_t options; /* allowed options, in addition to --json */
         bool needs_path;
 } operations[] = {
         {"list", mirror_list, 0, false},

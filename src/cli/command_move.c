@@ -1,3 +1,5 @@
+/* `haven move`: requests a switchover of a group, and reports its progress until the group has started on the
+ * new node. */
 #include "cli/connection.h"
 
 #include "api/view_json.h"
@@ -7,12 +9,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define PATIENCE_S 600  /* services may take minutes to stop, and to start */
-#define STILL_MS   2000 /* nothing stops or starts for so long: it is not on its way */
+#define PATIENCE_S 600 /* services may take minutes to stop, and to start */
+/* If the group is neither starting nor stopping for this long, the move has stalled. */
+#define STILL_MS 2000
 
+/* The requested move. */
 struct wish {
         const char *group;
-        const char *node; /* NULL: any but the owner */
+        const char *node; /* target node; NULL for any node except `owner` */
         char owner[NAME_SIZE];
 };
 
@@ -20,9 +24,9 @@ struct wish {
 
 struct progress {
         instant start;
-        instant moving;       /* until then at least it was on its way */
-        bool given;           /* it has belonged to where it is to go */
-        bool explained;       /* why it does not move yet */
+        instant moving;       /* last time at which the group was seen starting or stopping */
+        bool given;           /* the group has been assigned to the target node at some point */
+        bool explained;       /* the reason for a delay has been printed */
         char told[STEP_TEXT]; /* the last step that was printed */
 };
 
@@ -41,7 +45,8 @@ static struct view *read_view(const json_t *answer, enum cli_status *ret_status)
         return NULL;
 }
 
-/* The next view that havend sends: at once, when something happens, and every second. */
+/* Waits for the next status from havend, which sends one immediately, on every change, and every second. The
+ * caller frees the result. Returns NULL on failure, and sets *ret_status. */
 static struct view *next_view(struct connection *c, enum cli_status *ret_status)
 {
         json_t *line;
@@ -64,7 +69,7 @@ static struct view *next_view(struct connection *c, enum cli_status *ret_status)
         return v;
 }
 
-/* Whether it belongs to where it is to go, started or not. */
+/* Returns true if the group is assigned to the target node, whether or not it has started there. */
 static bool is_given(const struct wish *w, const struct view_group *g)
 {
         return g->node[0] && (w->node ? strcmp(g->node, w->node) == 0 : strcmp(g->node, w->owner) != 0);
@@ -80,7 +85,7 @@ static bool is_still(const struct view_group *g)
         return strcmp(g->state, "starting") != 0 && strcmp(g->state, "stopping") != 0;
 }
 
-/* Says each step once, and what it waits for. */
+/* Prints the group's state and what the group is waiting for, unless that line was the last one printed. */
 static void tell(const struct view_group *g, char told[static STEP_TEXT])
 {
         char text[STEP_TEXT];
@@ -95,8 +100,9 @@ static void tell(const struct view_group *g, char told[static STEP_TEXT])
         fflush(stdout);
 }
 
-/* Why it will not come to be there, in `text`; false: it may. Whoever falls silent on the way is not waited for: the
- * cluster gives the group back, and forgets the wish. */
+/* Returns true if the move cannot complete, and writes the reason to `text`. A target node that stops
+ * responding during the move is not waited for: the cluster gives the group back to its previous node, and
+ * drops the request. */
 static bool is_hopeless(const struct view *v, const struct wish *w, const struct view_group *g,
                         const struct progress *p, char *text, size_t size)
 {
@@ -129,7 +135,8 @@ static bool is_hopeless(const struct view *v, const struct wish *w, const struct
         return true;
 }
 
-/* Whether it has come to an end with this view, and to which. */
+/* Evaluates one status update. Returns true if the move has succeeded or failed, and stores the result in
+ * *ret_status. */
 static bool is_over(const struct view *v, const struct wish *w, struct progress *p,
                     enum cli_status *ret_status)
 {
@@ -153,7 +160,8 @@ static bool is_over(const struct view *v, const struct wish *w, struct progress 
         return *ret_status != CLI_DONE;
 }
 
-/* Once: it is well where it is, and has not begun to leave. */
+/* Prints the output of `haven explain`, once, if the group keeps running on its node and has not begun to
+ * move. */
 static void explain(const struct arguments *a, const struct wish *w, struct progress *p)
 {
         json_t *answer;
@@ -181,7 +189,8 @@ static enum cli_status wait_for(const struct arguments *a, const struct wish *w)
                 return status;
         p.moving = p.start;
         connection_set_patience(&c, PATIENCE_LOOK_S);
-        connection_send(&c, json_pack("{s:s}", "command", "watch")); /* if that fails, reading tells why */
+        /* If sending fails, the next read reports the error. */
+        connection_send(&c, json_pack("{s:s}", "command", "watch"));
         while (!over) {
                 struct view *v = next_view(&c, &status);
                 over = !v || is_over(v, w, &p, &status);
@@ -193,7 +202,7 @@ static enum cli_status wait_for(const struct arguments *a, const struct wish *w)
         return status;
 }
 
-/* Who has it before the order, so that it is seen when another has. */
+/* Records the group's owner before the move, so that a change of owner can be detected. */
 static enum cli_status note_owner(const struct arguments *a, struct wish *w)
 {
         json_t *answer;
@@ -211,7 +220,8 @@ static enum cli_status note_owner(const struct arguments *a, struct wish *w)
 
 enum cli_status command_move(const struct command *command, const struct arguments *a)
 {
-        bool has_to = a->count == 3 && strcmp(a->word[1], "to") == 0; /* as people say it */
+        /* Also accept "haven move GROUP to NODE". */
+        bool has_to = a->count == 3 && strcmp(a->word[1], "to") == 0;
         struct wish w = {.group = a->word[0], .node = a->count > 1 ? a->word[1 + has_to] : NULL};
         json_t *answer, *request;
 

@@ -1,3 +1,5 @@
+/* The `haven` commands that send a single request to havend, such as `start`, `stop`, `standby`,
+ * `maintenance`, `reload` and `explain`. */
 #include "cli/connection.h"
 
 #include "base/instant.h"
@@ -8,7 +10,7 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Sends the order and prints what havend says about it. Takes over `request`. */
+/* Sends a request, and prints the text of havend's response. Consumes `request`. */
 static enum cli_status order(const struct arguments *a, json_t *request)
 {
         json_t *answer;
@@ -23,7 +25,9 @@ static enum cli_status order(const struct arguments *a, json_t *request)
         return CLI_DONE;
 }
 
-/* havend says "done" when it has recorded a command. Scripts rely on that word; a terminal shows what is still missing. */
+/* Prints the response to a command that is not waited for. havend answers "done" as soon as it has recorded
+ * the command, and scripts rely on that word. On a terminal or with --json, the message says instead that the
+ * command has not finished yet, if that is so. */
 static void print_accepted(const struct arguments *a, struct goal *goal, const char *text)
 {
         char missing[GOAL_TEXT];
@@ -38,7 +42,7 @@ static void print_accepted(const struct arguments *a, struct goal *goal, const c
                 printf("%s\n", text);
 }
 
-/* Sends a command whose effect takes time, and waits for that effect if requested. Takes over `request`. */
+/* Sends a command whose effect takes time, and waits for that effect if requested. Consumes `request`. */
 static enum cli_status order_goal(const struct command *command, const struct arguments *a, json_t *request,
                                   struct goal *goal)
 {
@@ -53,7 +57,8 @@ static enum cli_status order_goal(const struct command *command, const struct ar
                 return status;
         }
         goal->after_command = true;
-        if (waits && goal->kind == GOAL_NODE_STANDBY) /* records the groups that will have to move */
+        /* This first probe records the groups that will have to move. */
+        if (waits && goal->kind == GOAL_NODE_STANDBY)
                 goal_probe(goal, a->socket, unused);
         status = ask(a->socket, request, PATIENCE_ORDER_S, &answer);
         if (status != CLI_DONE)
@@ -71,13 +76,14 @@ static enum cli_status order_goal(const struct command *command, const struct ar
         return status;
 }
 
-/* NULL members are left out. */
+/* Builds a request with one optional member, which is left out if `value` is NULL. */
 static json_t *request(const char *command, const char *key, const char *value)
 {
         return json_pack("{s:s, s:s*}", "command", command, key, value);
 }
 
-/* NULL: so was `r`, or `value` is no UTF-8. */
+/* Adds a member to the request `r`, unless `value` is NULL. Returns `r`. If `r` is NULL or `value` is not
+ * valid UTF-8, releases `r` and returns NULL. */
 static json_t *with(json_t *r, const char *key, const char *value)
 {
         if (!value || json_object_set_new(r, key, json_string(value)) == 0)
@@ -135,7 +141,8 @@ enum cli_status command_node_order(const struct command *command, const struct a
         return order_goal(command, a, with(request(command->name, "node", a->word[0]), "for", lasts), &goal);
 }
 
-/* People leave out the quotes of a text. NULL: there is none. */
+/* Joins the arguments from index `from` with spaces, because users often omit the quotes around a comment.
+ * Returns NULL if there are no such arguments. */
 static const char *rest_of(const struct arguments *a, int from, char *text, size_t size)
 {
         size_t used = 0;
@@ -145,7 +152,8 @@ static const char *rest_of(const struct arguments *a, int from, char *text, size
         return a->count > from ? text : NULL;
 }
 
-/* The number of words before "on" or "off": "group GROUP", "node NODE", "resource GROUP RESOURCE", or none. */
+/* Returns the number of words before "on" or "off": "group GROUP", "node NODE", "resource GROUP RESOURCE", or
+ * none. */
 static int object_words(const char *first)
 {
         if (strcmp(first, "resource") == 0)
@@ -184,7 +192,7 @@ enum cli_status command_maintenance(const struct command *command, const struct 
         r = with(r, "resource", at == 3 ? a->word[2] : NULL);
         r = with(r, "for", timed ? a->word[text++] : NULL);
         r = with(r, "text", rest_of(a, text, words, sizeof(words)));
-        /* a havend that does not say its release refuses the member */
+        /* A havend that is too old to report its version rejects the member "who". */
         json_t *answer = ask_quietly(a->socket, "status");
         r = with(r, "who", json_object_get(answer, "version") ? cli_who() : NULL);
         json_decref(answer);

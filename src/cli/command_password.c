@@ -1,4 +1,4 @@
-/* `haven password` and `haven token`: lines for the users file of haven-web. */
+/* `haven password` and `haven token`: print entries for the users file of haven-web. */
 #include "cli/cli.h"
 
 #include "base/text.h"
@@ -15,8 +15,9 @@
 
 #define NAME_MAX_BYTES 31
 #define SHORTEST       8
-#define PASSES         2           /* the least that is advised for argon2id, */
-#define MEMORY         (19U << 20) /* with so much: haven-web tries four at once at most */
+#define PASSES         2 /* the lowest number of passes that is recommended for Argon2id */
+/* The recommended memory for that number of passes. haven-web verifies at most four passwords at once. */
+#define MEMORY (19U << 20)
 
 static volatile sig_atomic_t ended_by;
 
@@ -25,11 +26,13 @@ static void on_end(int number)
         ended_by = number;
 }
 
-/* fgets(3) from a terminal that shows nothing meanwhile, and everything again also after Ctrl-C. */
+/* Reads a line from the terminal with echo turned off. Restores the terminal even if a signal such as Ctrl-C
+ * ends the program. */
 static bool read_unseen(const char *prompt, char *text, size_t size)
 {
         static const int ends[] = {SIGINT, SIGQUIT, SIGTERM, SIGHUP};
-        const struct sigaction action = {.sa_handler = on_end}; /* no SA_RESTART: reading ends, too */
+        /* SA_RESTART is not set, so that a signal interrupts the wait for input. */
+        const struct sigaction action = {.sa_handler = on_end};
         struct sigaction before[COUNT(ends)];
         struct pollfd typed = {.fd = STDIN_FILENO, .events = POLLIN};
         struct termios was, unseen;
@@ -45,7 +48,8 @@ static bool read_unseen(const char *prompt, char *text, size_t size)
         unseen = was;
         unseen.c_lflag &= ~(tcflag_t)ECHO;
         result_prompt(stderr, "%s", prompt);
-        /* what ends us counts only while we wait: before that, fgets() would wait all the same */
+        /* Block the signals except inside ppoll(). Otherwise a signal that arrived just before the wait would
+         * be missed, and the read would block. */
         sigprocmask(SIG_BLOCK, &ending, &mask);
         tcsetattr(STDIN_FILENO, TCSAFLUSH, &unseen);
         bool there = ppoll(&typed, 1, NULL, &mask) == 1 && fgets(text, (int)size, stdin) != NULL;
@@ -59,7 +63,7 @@ static bool read_unseen(const char *prompt, char *text, size_t size)
         return there;
 }
 
-/* One line, unseen if it is typed. Its length; 0: there is none. */
+/* Reads one line, without echo if the input is a terminal. Returns its length, or 0 if there is no line. */
 static size_t read_line(const char *prompt, char *text, size_t size)
 {
         bool there = isatty(STDIN_FILENO) ? read_unseen(prompt, text, size)

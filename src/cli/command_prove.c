@@ -1,3 +1,5 @@
+/* `haven prove`: prints where each group would run after one or two nodes fail, as a table or as JSON. The
+ * simulation is in prove.c. */
 #include "cli/offline.h"
 #include "cli/prove.h"
 
@@ -12,10 +14,11 @@
 struct report {
         const struct cluster_settings *settings;
         const struct config *config;
-        json_t *cases; /* NULL: a table for people */
+        json_t *cases; /* JSON output; NULL if a table is printed */
         int first_width;
-        unsigned lost_by_none, lost_by_one, lost_by_two; /* cases in which a group is lost */
-        bool by_hand; /* some data moves only when a person has said that its node is off */
+        /* The numbers of cases with 0, 1 and 2 failed nodes in which a group cannot run. */
+        unsigned lost_by_none, lost_by_one, lost_by_two;
+        bool by_hand; /* some group fails over only after an operator runs `haven confirm-off` */
 };
 
 static const char *case_name(const struct report *r, const struct prove_case *c, char *text, size_t size)
@@ -56,7 +59,7 @@ static const char *why_idle(const struct prove_case *c, uint8_t g)
                        : "it starts out in maintenance (setting 'initial-state')";
 }
 
-/* --- for people --- */
+/* --- table output --- */
 
 static int cell_width(const struct cluster_settings *s, uint8_t g)
 {
@@ -85,7 +88,7 @@ static void print_head(struct report *r)
         printf("  load\n");
 }
 
-/* Of the nodes that have a limit. */
+/* Prints the load of each surviving node that has a capacity limit. */
 static void print_load(const struct report *r, const struct prove_case *c)
 {
         for (uint8_t i = 0; i < r->settings->node_count; i++) {
@@ -119,7 +122,9 @@ static void print_case(const struct report *r, const struct prove_case *c)
                 printf("%-*s  all groups stop: no quorum\n", r->first_width, "");
 }
 
-/* Where a group goes is one half. What has data waits there until nothing writes it any more. */
+/* Reports the condition for a failover of each group with exclusive data, as text or into the JSON array
+ * `to`. Placement alone is not enough for such a group: it waits until the failed node can no longer write
+ * the data. */
 static void tell_data(struct report *r, const struct config *c, json_t *to)
 {
         for (size_t i = 0; i < c->group_count; i++) {
@@ -161,9 +166,9 @@ static void print_end(const struct report *r)
                 printf("the groups listed above as blocked do not fail over automatically; after a node fails, make sure that it is powered off, then run 'haven confirm-off NODE'\n");
 }
 
-/* --- for programs --- */
+/* --- JSON output --- */
 
-/* The nodes that run the group's instances or replicas, in the order of the group's list. */
+/* Adds the nodes that run the group's instances or replicas, in the order of the group's node list. */
 static void add_instances(const struct report *r, const struct prove_case *c, uint8_t g, json_t *to)
 {
         const struct cluster_settings *s = r->settings;
@@ -263,7 +268,8 @@ enum cli_status command_prove(const struct command *command, const struct argume
                 return CLI_NOT_DONE;
         }
         settings_groups(c, s);
-        /* an odd number of nodes needs none, and has none */
+        /* A cluster with an odd number of nodes has no arbiter, and neither has one with `arbiter
+         * majority`. */
         s->arbiter = c->node_count % 2 || c->arbiter.kind == ARBITER_MAJORITY ? CLUSTER_ARBITER_ABSENT
                                                                               : CLUSTER_ARBITER_WEAK;
         report(&r, c, a->given[OPTION_JSON]);

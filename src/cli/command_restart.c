@@ -1,3 +1,5 @@
+/* `haven restart`: restarts havend without moving any group, and waits until it responds again. With
+ * arguments, the command restarts a resource instead (command_order.c). */
 #include "cli/connection.h"
 
 #include "api/view.h"
@@ -8,11 +10,12 @@
 #include <string.h>
 #include <time.h>
 
-#define BACK_S  10 /* a core is back within its lease, well below a second */
+#define BACK_S  10 /* generous, because haven-core is back within its lease, well below a second */
 #define GONE_S  60 /* havend elects a new leader first, and waits for systemd */
 #define LOOK_MS 20
 
-/* Which core serves, counted by havend; -1: none answers. */
+/* Returns the number that havend has given to the current haven-core process, and stores the boot count in
+ * *ret_boot. Returns -1 if there is no response. */
 static json_int_t core_number(const char *socket, json_int_t *ret_boot)
 {
         struct connection c;

@@ -1,5 +1,6 @@
-/* `haven run`: a command that runs only while the group runs here. It is told to end when the group is to
- * leave, which waits for it (src/core/runs.c); and killed before the lease ends, which waits for nobody. */
+/* `haven run`: runs a command only while a group runs on this node. When the group is about to stop, the
+ * command is asked to terminate, and the group waits for it (src/core/runs.c). The expiry of the cluster
+ * lease cannot be delayed, so the command is killed before the lease expires. */
 #include "cli/here.h"
 #include "cli/run.h"
 
@@ -11,7 +12,8 @@
 #include <string.h>
 #include <unistd.h>
 
-/* A lock on the group: it does not stop as long as we have it. -1: it may not be had; it is said why. */
+/* Takes a shared file lock for the group, which delays the group's stop while it is held. Returns the
+ * descriptor, or prints the reason and returns -1. */
 static int lock_group(const struct run *r, const char *directory)
 {
         struct flock lock = {
@@ -33,13 +35,13 @@ static int lock_group(const struct run *r, const char *directory)
         return -1;
 }
 
-/* Until the group is here, or a signal comes: true, it is. */
+/* Waits until the group is active on this node. Returns false if a signal ended the wait. */
 static bool wait_for_group(struct run *r)
 {
         for (;;) {
                 int error = run_look(r);
                 if (r->role.state == HAVEN_ACTIVE || error == -ENOENT)
-                        return true; /* a name that is wrong is told by whoever looks next */
+                        return true; /* The caller's next check reports an unknown group name. */
                 run_await(r, INSTANT_NEVER);
                 if (run_was_ended(r))
                         return false;
@@ -53,7 +55,8 @@ static int run(struct run *r, const char *directory, bool wait)
         int lock = lock_group(r, directory);
         if (lock == -1)
                 return CLI_NOT_RUN;
-        /* asked once we have the lock: from now on it does not leave unseen */
+        /* Check the group's state only after taking the lock, so that the group cannot stop unnoticed in
+         * between. */
         int error = run_look(r), status = CLI_NOT_RUN;
         here_say(directory, r->name, error);
         if (r->role.state == HAVEN_ACTIVE)

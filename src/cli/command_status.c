@@ -1,3 +1,4 @@
+/* `haven status`: prints the status of the cluster, or that of a witness. */
 #include "cli/connection.h"
 
 #include "api/view_json.h"
@@ -24,7 +25,7 @@ static enum cli_status print_view(const json_t *json, print_fn *print)
                      : CLI_DONE;
 }
 
-/* With what stands before it, if it is there. */
+/* Prints `before` and the member `name`, unless the member is empty or missing. */
 static void print_field(const json_t *object, const char *name, const char *before)
 {
         const char *text = cli_text(object, name);
@@ -33,7 +34,8 @@ static void print_field(const json_t *object, const char *name, const char *befo
                 printf("%s%s", before, text);
 }
 
-/* A witness is no node: it tells whom it serves and what it refused. */
+/* Prints the status of a witness, which is not a node: the clusters that it serves, and the packets that it
+ * has rejected. */
 static void print_witness(const json_t *witness)
 {
         const json_t *clusters = json_object_get(witness, "clusters"), *refused;

@@ -1,4 +1,5 @@
-/* haven checks --try: one look by the real checker process, and what it saw. Needs no daemon. */
+/* `haven checks --try`: runs one health check in a real haven-checker process, and prints the result. Does
+ * not require a running havend. */
 #include "cli/cli.h"
 
 #include "base/duration.h"
@@ -19,15 +20,15 @@
 #include <unistd.h>
 
 #define CHECKER_FD 3
-#define GRACE_MS   5000        /* beyond the check's own timeout */
-#define TRAP_LOOKS span_ms(50) /* at what may have come */
+#define GRACE_MS   5000        /* extra wait beyond the check's own timeout */
+#define TRAP_LOOKS span_ms(50) /* interval at which a trap check looks for a received message */
 
 static void on_mistake(void *user, const char *file, int line, const char *text)
 {
         fprintf(stderr, "haven: %s\n", text);
 }
 
-/* Read as it would be in a file: what stands around it is the least that makes one. */
+/* Parses a single check by wrapping it in a minimal configuration. */
 static struct config *read_check(const char *text)
 {
         char *whole = NULL;
@@ -43,7 +44,8 @@ static struct config *read_check(const char *text)
         return c;
 }
 
-/* In a build tree haven-checker lies in the room of havend. */
+/* Finds the haven-checker executable. In a build tree, it is in the directory of havend instead of that of
+ * `haven`. */
 static int find_checker(char path[static PATH_SIZE])
 {
         char self[PATH_SIZE], room[PATH_SIZE];
@@ -68,11 +70,13 @@ static pid_t start_checker(const char *program, bool as_users, int *ret_fd)
                 return -1;
         pid = fork();
         if (pid == 0) {
-                /* Never the same descriptor, which would keep its close-on-exec flag. */
+                /* Go through another descriptor, because dup2() onto the same descriptor would keep its
+                 * close-on-exec flag. */
                 int other = fcntl(fd[1], F_DUPFD, CHECKER_FD + 1);
                 dup2(other, CHECKER_FD);
                 close(other);
-                setenv("HAVEN_RELEASE", HAVEN_VERSION, 1); /* whose it is: child/helper.c */
+                /* Tell the helper which release started it, as child/helper.c does. */
+                setenv("HAVEN_RELEASE", HAVEN_VERSION, 1);
                 execl(program, program, as_users ? CHECKER_AS_USERS : NULL, (char *)NULL);
                 _exit(127);
         }
@@ -81,13 +85,15 @@ static pid_t start_checker(const char *program, bool as_users, int *ret_fd)
         return pid;
 }
 
-/* Nobody is asked in a trap: one may still come. */
+/* Returns true if this is a trap check that has not received a message yet. A trap is passive, so a message
+ * may still arrive. */
 static bool waits_for_trap(const struct config_check *check, const struct packet *report)
 {
         return check->kind == CHECK_TRAP && report->outcome.told.us == 0;
 }
 
-/* The first report of the check, of a trap the first after it was told something; or a negative errno. */
+/* Starts the check, and waits for its first report. For a trap, waits for the first report after a message
+ * has arrived, or until the check's timeout. Returns 0 or a negative errno. */
 static int look_once(int fd, const struct config_check *check, struct packet *ret_report)
 {
         struct packet start = {.type = PACKET_START, .verdict = verdict_new(instant_now())};
@@ -183,7 +189,7 @@ enum cli_status command_try(const char *text, bool as_json)
         if (check->kind == CHECK_TRAP)
                 check->interval = check->quick = TRAP_LOOKS;
         error = look_once(fd, check, &report);
-        close(fd); /* it ends on that */
+        close(fd); /* haven-checker exits when the socket is closed. */
         redact(report.said);
         if (error == -EPIPE || error == -ECONNRESET)
                 cli_fail("haven-checker exited before the check had a result; run the command again");

@@ -1,3 +1,4 @@
+/* `haven version`: prints the versions of this tool and of the running havend. */
 #include "base/revision.h"
 #include "cli/connection.h"
 #include "cli/result.h"

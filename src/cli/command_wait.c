@@ -1,4 +1,5 @@
-/* `haven wait`: waits until the cluster is in a given state. */
+/* `haven wait`: parses the condition from the arguments, and waits until the cluster reaches that state
+ * (goal.h). */
 #include "cli/goal.h"
 
 #include "base/text.h"

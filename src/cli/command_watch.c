@@ -1,3 +1,5 @@
+/* `haven watch`: shows the cluster status continuously. On a terminal it redraws the screen; otherwise it
+ * prints each change as a line, or each status as JSON. */
 #include "cli/connection.h"
 
 #include "cli/lvs_text.h"
@@ -16,38 +18,40 @@
 #include <time.h>
 #include <unistd.h>
 
-#define LVS_RARELY 10   /* views, where there is no director: a reload may bring one */
-#define RETRY_MS   1000 /* after havend has gone: it may be restarting */
+/* Number of status updates between "lvs" requests if there is no director. A reload may add a director. */
+#define LVS_RARELY 10
+#define RETRY_MS   1000 /* reconnection interval; havend may be restarting */
 
-/* alternate screen, no cursor, no line wrapping; and back */
+/* Escape codes that switch to the alternate screen without cursor and line wrapping, and back. */
 #define SCREEN_ENTER "\033[?1049h\033[?25l\033[?7l"
 #define SCREEN_LEAVE "\033[?7h\033[?25h\033[?1049l"
 
 struct watch {
         const char *socket;
-        bool screen; /* draw; otherwise print changes as lines */
+        bool screen; /* redraw the screen, instead of printing changes as lines */
         bool json;   /* print each status as one line of JSON */
         struct connection connection;
         struct view *now;
-        struct view *old; /* what was printed last (lines) */
-        bool seen;        /* there has been a view */
+        struct view *old; /* in line mode, the status that was printed last */
+        bool seen;        /* at least one status has been received */
 
-        /* What the directors do is asked for with each view that comes; where there are none, rarely. */
+        /* A second connection, for the directors' tables. They are requested after each status update, or
+         * rarely if there is no director. */
         struct connection asking;
-        bool asked;   /* an answer is to come */
-        int patience; /* so many views until the next question */
-        json_t *lvs;  /* the last answer; NULL: none yet */
+        bool asked;   /* a response on `asking` is outstanding */
+        int patience; /* number of status updates to skip before the next request */
+        json_t *lvs;  /* the last response to "lvs", or NULL */
 };
 
 static volatile sig_atomic_t ended;
 
 static void on_signal(int number)
 {
-        if (number != SIGWINCH) /* a new size only interrupts poll(), and we draw again */
+        if (number != SIGWINCH) /* A resize only interrupts poll(), which causes a redraw. */
                 ended = 1;
 }
 
-/* poll(2) that a signal ends also when it came just before. */
+/* Like poll(), but also returns at once if a termination signal arrived just before the call. */
 static int wait_unless_ended(struct pollfd *fds, nfds_t n, int ms)
 {
         const struct timespec patience = {.tv_sec = ms / 1000, .tv_nsec = ms % 1000 * 1000000L};
@@ -68,14 +72,14 @@ static void write_all(const char *text, size_t n)
         while (n > 0) {
                 ssize_t r = write(STDOUT_FILENO, text, n);
                 if (r == -1 && errno != EINTR)
-                        break; /* the terminal has gone; poll() will tell */
+                        break; /* The terminal is gone, which poll() will report. */
                 text += r > 0 ? r : 0;
                 n -= r > 0 ? (size_t)r : 0;
         }
 }
 
-/* Draws over what is there instead of clearing first, which would flicker. Lines below the screen are left
- * out. */
+/* Redraws the screen by overwriting it, because clearing it first would flicker. Lines that do not fit are
+ * left out. */
 static void draw(const struct watch *w, const char *note)
 {
         struct winsize size = {0};
@@ -87,7 +91,7 @@ static void draw(const struct watch *w, const char *note)
 
         ioctl(STDOUT_FILENO, TIOCGWINSZ, &size);
         if (size.ws_row == 0)
-                size.ws_row = 24; /* a serial console does not know its size */
+                size.ws_row = 24; /* A serial console does not report its size. */
         FILE *to = open_memstream(&text, &n);
         assert(to);
         if (w->seen)
@@ -116,7 +120,7 @@ static void draw(const struct watch *w, const char *note)
         free(text);
 }
 
-/* Prints lines with the time before each. */
+/* Prints each line of `text` with the current time in front. Frees `text`. */
 static void print_lines(char *text)
 {
         time_t wall = time(NULL);
@@ -130,7 +134,7 @@ static void print_lines(char *text)
         free(text);
 }
 
-/* Prints what has changed. */
+/* Prints the differences from the status that was printed last. */
 static void print_changes(struct watch *w)
 {
         char *text = NULL;
@@ -144,7 +148,7 @@ static void print_changes(struct watch *w)
         *w->old = *w->now;
 }
 
-/* --- what the directors do --- */
+/* --- the directors' tables --- */
 
 static void lvs_close(struct watch *w)
 {
@@ -163,7 +167,7 @@ static void lvs_ask(struct watch *w)
                 lvs_close(w);
 }
 
-/* Takes over the reference. */
+/* Stores a new table, and prints its changes in line mode. Consumes `lvs`. */
 static void lvs_take(struct watch *w, json_t *lvs)
 {
         char *text = NULL;
@@ -181,7 +185,8 @@ static void lvs_take(struct watch *w, json_t *lvs)
         w->patience = lvs_has_directors(lvs) ? 0 : LVS_RARELY;
 }
 
-/* What cannot be read is asked for again: the views tell when havend is gone. */
+/* Reads responses to "lvs". After an error, the request is simply repeated later; the main connection detects
+ * whether havend is gone. */
 static void lvs_read(struct watch *w)
 {
         bool bad = false;
@@ -202,9 +207,10 @@ static void lvs_read(struct watch *w)
                 lvs_close(w);
 }
 
-/* --- views --- */
+/* --- status updates --- */
 
-/* Takes the views that have come. CLI_DONE, or why it is over. */
+/* Processes the status updates that have arrived. Returns CLI_DONE to continue, or the exit status after an
+ * error. */
 static enum cli_status take_views(struct watch *w)
 {
         bool bad;
@@ -241,7 +247,8 @@ static enum cli_status connect_and_ask(struct watch *w, bool quiet)
         return status;
 }
 
-/* Waits for a key, a view or the time to try again. CLI_DONE, or why it is over. */
+/* Waits for a key press, a status update or the time to reconnect. Returns CLI_DONE to continue, or the exit
+ * status after an error. */
 static enum cli_status watch_turn(struct watch *w)
 {
         struct pollfd fds[] = {{.fd = w->connection.fd, .events = POLLIN},

@@ -1,3 +1,5 @@
+/* The table of all `haven` commands with their arguments and help texts, and the lookup of a command by
+ * name. */
 #include "cli/cli.h"
 
 #include "config/words.h"
@@ -457,7 +459,7 @@ const struct command *command_find(const char *name)
         return NULL;
 }
 
-/* What other programs call it. */
+/* Command names from other products, and the equivalent haven command to suggest. */
 static const struct {
         const char *theirs, *ours;
 } elsewhere[] = {

@@ -1,3 +1,5 @@
+/* Shell completion for `haven`. The candidates come from the usage strings of the command table, and from the
+ * running havend. */
 #include "cli/agents.h"
 #include "cli/connection.h"
 
@@ -13,7 +15,7 @@ static void offer(const char *candidate, const char *start, FILE *to)
                 fprintf(to, "%s\n", candidate);
 }
 
-/* The names in the array `key` ("groups", "nodes") of the status. */
+/* Offers the names in the status array `key`, which is "groups" or "nodes". */
 static void offer_names(const char *socket, const char *key, const char *start, FILE *to)
 {
         json_t *answer = ask_quietly(socket, "status"), *item;
@@ -26,7 +28,8 @@ static void offer_names(const char *socket, const char *key, const char *start, 
         json_decref(answer);
 }
 
-/* What is watched: as far as the first colon at first, for there may be thousands. Hosts alone are @HOST. */
+/* Offers the names of monitored services. There may be thousands, so only the watch names are offered until
+ * the user types a colon. Hosts are offered as @HOST after the user types "@". */
 static void offer_watched(const char *socket, const char *start, FILE *to)
 {
         json_t *answer = ask_quietly(socket, "checks"), *item, *seen = json_object();
@@ -55,7 +58,7 @@ static void offer_watched(const char *socket, const char *start, FILE *to)
         json_decref(answer);
 }
 
-/* About what people said something: that can be taken back. */
+/* Offers the names that have been acknowledged, silenced or disabled, for `haven enable`. */
 static void offer_marked(const char *socket, const char *start, FILE *to)
 {
         json_t *answer = ask_quietly(socket, "checks"), *item;
@@ -91,8 +94,9 @@ static void offer_servers(const char *socket, const char *start, FILE *to)
         json_decref(answer);
 }
 
-/* Offers what the usage text says of the `n`-th word: "GROUP [NODE]" has two, "on|off" are two
- * choices, and "WHAT..." is all that follow, too. */
+/* Offers the candidates for positional argument `n`, according to the command's usage string. For example,
+ * "GROUP [NODE]" describes two arguments, "on|off" lists the choices for one, and "WHAT..." also applies to
+ * all later arguments. */
 static void complete_word(const struct command *c, const char *socket, int n, const char *start, FILE *to)
 {
         char usage[96];
@@ -132,7 +136,8 @@ static void complete_word(const struct command *c, const char *socket, int n, co
         }
 }
 
-/* `word` are the `n` words that follow "maintenance". Returns false if they do not name an object. */
+/* Completes the arguments of `haven maintenance`. `word` holds the `n` words after the command name. Returns
+ * false if these words do not name an object. */
 static bool complete_maintenance(const char *socket, int n, char **word, const char *start, FILE *to)
 {
         static const char *const objects[] = {"group", "node", "resource"};

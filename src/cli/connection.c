@@ -1,3 +1,5 @@
+/* The client side of havend's control socket for `haven`, including the messages that explain a failed
+ * connection or request. */
 #include "cli/connection.h"
 
 #include "base/instant.h"
@@ -16,12 +18,16 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#define NEXT_CORE        span_s(2) /* within which it listens, when another has ended or a new release has come */
-#define FOLLOWED_WITHIN  span_s(5) /* that, for who cannot see whether one is to come */
+/* Time allowed for a new haven-core to start listening after a restart or upgrade. */
+#define NEXT_CORE span_s(2)
+/* How long connection_again() retries. It cannot know whether a new haven-core will start. */
+#define FOLLOWED_WITHIN  span_s(5)
 #define INPUT_ROOM_FIRST 65536
-#define INPUT_ROOM_MAX   (16 * 1024 * 1024) /* several times the largest view: more is no havend */
+/* Several times the size of the largest status. A longer line cannot come from havend. */
+#define INPUT_ROOM_MAX (16 * 1024 * 1024)
 
-/* "DIR/NAME" beside "DIR/haven.sock". False: that is too long. */
+/* Builds the path of the file `name` in the same directory as `path`. Returns false if the result is too
+ * long. */
 static bool name_beside(const char *path, const char *name, char *beside, size_t size)
 {
         const char *slash = strrchr(path, '/');
@@ -30,7 +36,8 @@ static bool name_beside(const char *path, const char *name, char *beside, size_t
                size - 1;
 }
 
-/* Whoever guards a cluster at 3 am may sit at its witness. */
+/* Adds a hint if a witness has its socket on this machine, because the operator may have logged in to the
+ * witness instead of a node. */
 static void say_witness(const char *path)
 {
         char witness[sizeof(((struct sockaddr_un *)0)->sun_path)];
@@ -39,7 +46,8 @@ static void say_witness(const char *path)
                 fprintf(stderr, "; to query the witness on this machine, run 'haven -s %s status'", witness);
 }
 
-/* systemd starts no havend without its file, and calls that a success. */
+/* Returns advice for the case that havend is not running. A missing configuration file is named explicitly,
+ * because systemd then skips havend and still reports success. */
 static const char *remedy(const char *path)
 {
         if (havend_is_detached(path))
@@ -79,7 +87,8 @@ static enum cli_status say_no_daemon(const char *path, int error)
 
 static int connect_to(int fd, const char *path)
 {
-        /* for those who may look, and are told there that they may not order */
+        /* A user who may not use the control socket falls back to the read-only socket, on which havend
+         * answers queries and refuses commands. */
         char view[sizeof(((struct sockaddr_un *)0)->sun_path)];
         int error = havend_connect(fd, path, NEXT_CORE);
 
@@ -115,7 +124,9 @@ enum cli_status connection_again(struct connection *c, const char *path)
 
         connection_close(c);
         do {
-                usleep(100000); /* also for one that listens, and hangs up each time */
+                /* Sleep first, so that a server that accepts and closes every connection does not cause a
+                 * busy loop. */
+                usleep(100000);
                 if (connection_open(c, path, true) == CLI_DONE)
                         return CLI_DONE;
         } while (instant_before(instant_now(), until));
@@ -139,7 +150,7 @@ int connection_send(struct connection *c, json_t *request)
         assert(text);
         json_decref(request);
         size_t n = strlen(text);
-        text[n++] = '\n'; /* in place of the end: sent by length */
+        text[n++] = '\n'; /* The newline replaces the terminating NUL, because the text is sent by length. */
         for (size_t done = 0; done < n && !error;) {
                 ssize_t r = send(c->fd, text + done, n - done, MSG_NOSIGNAL);
                 if (r == -1)
@@ -230,7 +241,8 @@ bool release_differs(const json_t *answer, char text[static RELEASE_TEXT])
         return true;
 }
 
-/* What a havend says to requests of a later release. */
+/* Returns true if havend has refused a request because it does not know the command or a member, as happens
+ * with requests of a later release. */
 static bool is_unknown(const json_t *answer, const char *why)
 {
         const char *code = json_string_value(json_object_get(answer, "code"));
@@ -280,7 +292,8 @@ enum cli_status ask(const char *socket, json_t *request, int patience_s, json_t 
         bool query = is_query(request);
         int error = connection_send(&c, request);
         while ((!error || error == -EPIPE) && !(answer = connection_next(&c, &bad)) && !bad)
-                error = connection_fill(&c); /* havend may have told us why it closes */
+                /* Read even after EPIPE, because havend may have sent its reason for closing. */
+                error = connection_fill(&c);
         connection_close(&c);
         /* A command without a response may have taken effect. */
         if (!query && !json_is_false(json_object_get(answer, "ok")) &&

@@ -1,52 +1,59 @@
-/* connection.h - the way to havend: a plain blocking socket, JSON lines both ways. */
+/* The connection from `haven` to havend's control socket: a blocking socket that carries JSON lines in both
+ * directions. */
 #pragma once
 
 #include "cli/cli.h"
 
 struct connection {
-        int fd; /* -1: none */
+        int fd; /* -1 if not connected */
         char *input;
         size_t used;
         size_t room;
 };
 
-/* CLI_DONE; otherwise it has said why on stderr, but for `quiet`. */
+/* Connects to havend, and returns CLI_DONE. On failure, returns the exit status and, unless `quiet` is set,
+ * prints the reason on stderr. */
 enum cli_status connection_open(struct connection *c, const char *socket, bool quiet);
 void connection_close(struct connection *c);
 
-/* Takes over the reference to `request`. 0, or a negative errno. */
+/* Sends a request, and consumes the reference. Returns 0 or a negative errno. */
 int connection_send(struct connection *c, json_t *request);
 
-/* Reads what is there, waiting until something is. 0, -ENODATA when havend has closed it, -EAGAIN when
- * connection_set_patience()'s time is over, or another negative errno. */
+/* Waits for data, and appends it to the input buffer. Returns 0, -ENODATA if havend has closed the
+ * connection, -EAGAIN if the timeout from connection_set_patience() has expired, or another negative
+ * errno. */
 int connection_fill(struct connection *c);
-/* A whole line that has come, as a new reference; NULL: none yet. Sets *ret_bad if the line was no JSON. */
+/* Returns the next complete line of the buffer as a new reference, or NULL if there is none yet. If the line
+ * is not valid JSON, returns NULL and sets *ret_bad. */
 json_t *connection_next(struct connection *c, bool *ret_bad);
-/* How long connection_fill() waits; 0: for ever. */
+/* Sets the timeout of connection_fill(). 0 means no timeout. */
 void connection_set_patience(struct connection *c, int seconds);
 
-/* For who listens on when havend has ended: to the core that follows, if one does within some seconds. Else it has said so on
- * stderr, and returns CLI_NO_DAEMON. */
+/* Reconnects after havend has closed the connection, waiting a few seconds for a new haven-core. Intended for
+ * commands that follow a stream of updates. On failure, prints a message on stderr and returns
+ * CLI_NO_DAEMON. */
 enum cli_status connection_again(struct connection *c, const char *socket);
 
-/* Says on stderr why havend has refused. Returns CLI_NOT_DONE. */
+/* Prints on stderr why havend has refused a request. Returns CLI_NOT_DONE. */
 enum cli_status say_refused(const json_t *answer);
-/* Says on stderr what an error of connection_fill() means. */
+/* Explains an error of connection_fill() on stderr, and returns the exit status. */
 enum cli_status say_lost(int error, int patience_s);
 
-/* A whole question: connects, asks, gives the answer's object. Takes over `request`; NULL: jansson has made none of
- * what was typed, for it is no UTF-8. On anything but CLI_DONE it has said why on stderr; a refusal by havend is
- * CLI_NOT_DONE. */
+/* Connects, sends one request, and stores the response in *ret_answer as a new reference. Consumes `request`.
+ * A NULL request is reported as invalid UTF-8 in an argument, which is why jansson would fail to build it. On
+ * failure, prints the reason on stderr and returns the exit status, which is CLI_NOT_DONE if havend refuses
+ * the request. */
 enum cli_status ask(const char *socket, json_t *request, int patience_s, json_t **ret_answer);
 
-/* The answer to a command that needs no more words, a new reference; NULL without one, and no complaint. */
+/* Sends a command without arguments, and returns the response as a new reference. Returns NULL, without a
+ * message, if there is no response. */
 json_t *ask_quietly(const char *socket, const char *command);
 
-/* Whether the havend that answered is of another release than this program: then `text` says which runs,
- * which is installed, and what to do about it. */
+/* release_differs() returns true if the havend that sent `answer` is of another release than this program. It
+ * then writes a message to `text` that names both releases and says what to do. */
 #define RELEASE_TEXT 200
 bool release_differs(const json_t *answer, char text[static RELEASE_TEXT]);
 
-#define PATIENCE_QUIET_S 1   /* somebody has pressed TAB and waits */
-#define PATIENCE_LOOK_S  5   /* havend answers from memory */
-#define PATIENCE_ORDER_S 600 /* services may take minutes to stop */
+#define PATIENCE_QUIET_S 1   /* timeout for shell completion, during which the user is waiting */
+#define PATIENCE_LOOK_S  5   /* timeout for queries, which havend answers from memory */
+#define PATIENCE_ORDER_S 600 /* timeout for commands; services may take minutes to stop */

@@ -1,5 +1,5 @@
-/* database.h - what the operations of `haven database` share. Functions that return bool or a pointer have reported a failure
- * already when they return false or NULL. */
+/* Declarations shared by the operations of `haven database`. A function that returns false or NULL has
+ * already reported the failure. */
 #pragma once
 
 #include "cli/cli.h"
@@ -9,10 +9,10 @@ struct database_run {
         const struct arguments *arguments;
         const char *operation, *group;
         enum cli_status status;
-        char printed[1024]; /* the last line of progress */
+        char printed[1024]; /* the last progress line, to avoid repeating it */
 };
 
-/* The group in the status of the cluster. */
+/* A database group, as described by the cluster status. */
 struct database_group {
         char state[16], primary[NAME_SIZE], text[352], failed_on[256];
         bool has_synchronous_replica;
@@ -20,21 +20,24 @@ struct database_group {
         char node[NODES_MAX][NAME_SIZE];
 };
 
-/* database_run.c. `node` is "" for the group as a whole. */
+/* These functions print a line of progress, or the final result. `node` is "" for a message about the whole
+ * group. Defined in database_run.c. */
 void database_progress(struct database_run *run, const char *node, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
 void database_done(struct database_run *run, const char *node, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
-/* Returns false. */
+/* Reports a failure, and sets `run->status`. Always returns false. */
 bool database_fail(struct database_run *run, const char *node, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
 void database_sleep(void);
 
-/* Sends a request, whose reference it takes over. Returns havend's answer, even if that is a refusal. */
+/* Sends a request, and consumes the reference. Returns havend's response as a new reference, even if it is a
+ * refusal. */
 json_t *database_exchange(struct database_run *run, json_t *request);
 /* Sends a command for the group: "stop", "start" or "move". */
 bool database_command(struct database_run *run, const char *command, const char *node);
-/* Returns the state of the node's server, after the node has accepted the operation. `duration` may be NULL. */
+/* Requests an operation on a node. Returns the state of that node's server as a new reference, as soon as the
+ * node has accepted the operation. `duration` may be NULL. */
 json_t *database_call(struct database_run *run, const char *node, const char *operation,
                       const char *duration);
 /* Starts an operation, and prints its progress until it has ended. */
@@ -45,5 +48,5 @@ bool database_read_group(struct database_run *run, struct database_group *ret_gr
 /* Waits until the group has started on a node other than `former`, which may be "". */
 bool database_wait_started(struct database_run *run, const char *former, struct database_group *ret_group);
 
-/* database_restart.c. `node`: NULL for all. */
+/* Restarts the server on `node`, or all servers if `node` is NULL. Defined in database_restart.c. */
 void database_restart(struct database_run *run, const char *node);

@@ -12,7 +12,7 @@ struct plan {
         struct database_group group;
         bool selected[NODES_MAX];
         size_t primary;     /* index in group.node */
-        long long pid;      /* of the primary's server */
+        long long pid;      /* process ID of the primary server */
         bool lowers_limits; /* the replicas need a second restart, after the switchover */
 };
 
@@ -86,7 +86,8 @@ static long long wait_until_ready(struct database_run *run, const char *node)
         return pid;
 }
 
-/* PostgreSQL restarts to become a replica; MariaDB does not. */
+/* Restarts the primary by switching over to a replica. PostgreSQL restarts in order to become a replica, but
+ * MariaDB does not, so the former primary is restarted explicitly if its process ID is unchanged. */
 static bool restart_by_switchover(struct database_run *run, const struct plan *p)
 {
         const char *former = p->group.primary;
@@ -120,7 +121,8 @@ static bool restart_replicas(struct database_run *run, const struct plan *p, con
         return true;
 }
 
-/* A replica keeps the higher limits until it has replayed the new primary's. */
+/* Restarts the replicas a second time to apply lowered limits. A replica must keep the higher limits until it
+ * has replayed the new primary's change of them. */
 static bool lower_replicas(struct database_run *run, const struct plan *p)
 {
         struct database_group now;

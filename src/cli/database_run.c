@@ -12,7 +12,7 @@
 
 #define POLL_MS     100
 #define START_LIMIT span_s(PATIENCE_ORDER_S)
-#define STILL_LIMIT span_s(15) /* for a group that is neither starting nor stopping */
+#define STILL_LIMIT span_s(15) /* timeout for a group that is neither starting nor stopping */
 
 static void __attribute__((format(printf, 4, 0)))
 report(struct database_run *run, const char *state, const char *node, const char *format, va_list args)
@@ -31,7 +31,7 @@ report(struct database_run *run, const char *state, const char *node, const char
                 json_t *json =
                         json_pack("{s:s, s:s, s:s?, s:s, s:s}", "operation", run->operation, "group",
                                   run->group, "node", node[0] ? node : NULL, "state", state, "text", text);
-                if (!running) /* an operation that has failed may have taken some of its steps */
+                if (!running) /* Even a failed operation may have completed some of its steps. */
                         json_object_set_new(json, "changed",
                                             json_boolean(strcmp(run->operation, "status") != 0));
                 json_dumpf(json, stdout, JSON_COMPACT);
@@ -100,7 +100,7 @@ json_t *database_exchange(struct database_run *run, json_t *request)
         return answer;
 }
 
-/* Returns the answer only if it is not a refusal. */
+/* Like database_exchange(), but reports a refusal as a failure and returns NULL. */
 static json_t *demand(struct database_run *run, const char *node, json_t *request)
 {
         json_t *answer = database_exchange(run, request);

@@ -1,4 +1,4 @@
-/* haven disk clear: takes back the poison pills that wait for a node. */
+/* `haven disk clear`: removes the pending poison pills for one node from the shared disk. */
 #include "cli/offline.h"
 
 #include "disk/area.h"
@@ -27,7 +27,8 @@ static bool derive_keys(const struct config *c, struct disk_keys *ret_keys)
         return true;
 }
 
-/* Those of one giver. How many there were, or a negative errno. */
+/* Removes the poison pill that node `giver` has written for node `to`. Returns 1 if there was one, 0 if not,
+ * or a negative errno. */
 static int clear_of(const struct area *a, const struct disk_header *h, const struct disk_keys *keys,
                     uint8_t giver, uint8_t to)
 {

@@ -1,4 +1,5 @@
-/* haven disk measure: how long the arbiter's disk takes, beside how long it may. */
+/* `haven disk measure`: measures the latency of the arbiter disk, and compares it with what the configured
+ * timeouts allow. */
 #include "cli/offline.h"
 
 #include "base/duration.h"
@@ -13,7 +14,7 @@
 
 struct sample {
         size_t count;
-        span took[TIMES_MAX]; /* a write and a reading of all */
+        span took[TIMES_MAX]; /* duration of one write plus a read of all nodes' records */
         span wrote[TIMES_MAX];
 };
 
@@ -27,13 +28,15 @@ struct disk_needs offline_disk_needs(const struct config *c)
         struct timing t = timing_derive(c->heartbeat, c->dead);
         span lease = timing_arbiter_lease(&t, config_disk_dead(c));
 
-        /* a leader without answers asks after one and a half heartbeats; its lease is what is left then */
+        /* A leader that gets no responses turns to the disk after one and a half heartbeat intervals. The
+         * first disk operation must finish in the remainder of its lease. */
         return (struct disk_needs){.dead = span_max(c->dead, config_disk_dead(c)),
                                    .first = whole_ms(span_sub(t.lease, span_us(c->heartbeat.us * 3 / 2))),
                                    .each = whole_ms(span_us(span_sub(lease, c->heartbeat).us / 2))};
 }
 
-/* As haven-disk does it, but for the place of the write. */
+/* Performs one write and reads all records, as haven-disk does, except that the write goes to the scratch
+ * block. */
 static int operate(const struct area *a, const struct disk_header *h, span *ret_wrote)
 {
         static _Alignas(DISK_BLOCK) uint8_t scratch[DISK_BLOCK], bytes[2 * DISK_RECORD], mail[DISK_MAIL];
@@ -71,7 +74,7 @@ static int by_length(const void *x, const void *y)
         return (a->us > b->us) - (a->us < b->us);
 }
 
-/* Of a sorted sample. */
+/* Returns a percentile of a sorted sample. */
 static span share(const span *of, size_t count, size_t percent)
 {
         size_t i = count * percent / 100;
@@ -88,7 +91,8 @@ static void print_line(const char *what, const span *of, size_t count)
                duration_readable(of[count - 1], slowest));
 }
 
-/* So that a renewal may take twice what the slowest did. */
+/* Checks the slowest operation against the timeouts. As a safety margin, a lease renewal must be allowed to
+ * take twice as long. */
 static enum cli_status judge(const struct config *c, span slowest)
 {
         struct disk_needs need = offline_disk_needs(c);

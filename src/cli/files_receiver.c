@@ -1,4 +1,5 @@
-/* `haven files --receiver NAME`: what a server that is no node needs for its haven-mirror, as one file. */
+/* `haven files --receiver NAME`: prints the configuration file for haven-mirror on a server that receives
+ * mirrored files but is not a cluster node. */
 #include "cli/offline.h"
 
 #include "config/words.h"
@@ -18,7 +19,8 @@ static bool has_receiver(const struct config_resource *r, const char *name)
         return false;
 }
 
-/* Only settings that differ from their defaults have a text. */
+/* Prints the mirror's settings that apply to a receiver. Settings that have their default value produce no
+ * text, and are skipped. */
 static void print_options(const struct config_resource *r)
 {
         struct target from = {.object = (void *)r};

@@ -1,4 +1,5 @@
-/* `haven files`, of disks that DRBD copies: the snapshots of what only this node had (src/data/drbd/keep.c). */
+/* The part of `haven files` that deals with DRBD. It lists the LVM snapshots that preserve changes that only
+ * this node had (src/data/drbd/keep.c). */
 #include "cli/offline.h"
 
 #include "agent/run.h"
@@ -21,7 +22,8 @@ struct snapshot {
         uint64_t size;
 };
 
-/* "  vg0/files.haven-7.129-20261224-023100/files/33554432/12.50" */
+/* Parses a line of `lvs` output, such as "  vg0/files.haven-7.129-20261224-023100/files/33554432/12.50".
+ * Returns false unless the line describes one of haven's snapshots. */
 static bool read_line(const char *line, struct snapshot *ret)
 {
         struct snapshot s = {0};
@@ -34,7 +36,8 @@ static bool read_line(const char *line, struct snapshot *ret)
         return true;
 }
 
-/* Whether it was made of the disk below this device: the same one goes by many names. */
+/* Returns true if the snapshot's origin is the backing device of the DRBD resource. Device numbers are
+ * compared, because a device can have many names. */
 static bool is_of(const struct config_resource *r, const struct snapshot *s)
 {
         char path[2 * NAME + 16];
@@ -85,7 +88,7 @@ static void explain(const struct config_group *g, const struct snapshot *s)
                type, strcmp(type, "xfs") == 0 ? ",nouuid" : "", s->group, s->name, s->group, s->name);
 }
 
-/* What LVM has goes into `said`. NULL, or why that is not known. */
+/* Runs `lvs`, and stores its output in `said`. Returns NULL on success, or the reason for the failure. */
 static const char *ask_lvm(char said[static SAID])
 {
         char *lvm = access("/sbin/lvm", X_OK) == 0 ? "/sbin/lvm" : "/usr/sbin/lvm";
@@ -101,7 +104,7 @@ static const char *ask_lvm(char said[static SAID])
         if (geteuid() != 0)
                 return "permission denied; run as root";
         if (access(lvm, X_OK) == -1)
-                return NULL; /* without it there are none */
+                return NULL; /* Without LVM, there are no snapshots. */
         return agent_run(&run) == 0 && run.status == 0
                        ? NULL
                        : "the LVM command 'lvs' failed; run it to see the error";

@@ -1,13 +1,15 @@
+/* Prints the nftables rules for `haven firewall`: sets of this node's and its peers' addresses, and an input
+ * chain that uses them. */
 #include "cli/firewall.h"
 
 #include <string.h>
 
-/* What differs between the families. */
+/* The nftables syntax that differs between IPv4 and IPv6. */
 static const struct family {
         sa_family_t family;
-        const char *digit;    /* in names of sets */
-        const char *type;     /* of set elements */
-        const char *protocol; /* in "ip saddr" */
+        const char *digit;    /* suffix for the names of sets */
+        const char *type;     /* type of the set elements */
+        const char *protocol; /* first word of expressions such as "ip saddr" */
         const char *echo;
 } families[] = {
         {AF_INET, "4", "ipv4_addr", "ip", "icmp type echo-request"},
@@ -22,13 +24,13 @@ static size_t address_add(struct ip *list, size_t count, const struct ip *ip, sa
                 return count;
         for (size_t i = 0; i < count; i++)
                 if (ip_equal(&list[i], ip))
-                        return count; /* a set must not name one twice */
+                        return count; /* A set must not contain an address twice. */
         list[count] = *ip;
         return count + 1;
 }
 
-/* The addresses of one node in one family: those it sends from; with `all`, also those that everybody on one
- * of its links is told by. */
+/* Collects a node's link addresses in one family, and returns their number. With `all`, also collects the
+ * multicast and broadcast addresses of the node's links. */
 static size_t addresses_of(const struct config *c, int node, sa_family_t family, bool all,
                            struct ip list[static ADDRESSES_MAX])
 {
@@ -76,7 +78,8 @@ static void print_sets(const struct config *c, int self, const struct family *f,
         fputs(" }\n        }\n", to);
 
         fprintf(to, "        set peers%s {\n                type %s\n", f->digit, f->type);
-        /* a cluster of one has no peers, and nft takes no empty list */
+        /* A single-node cluster has no peers, and nft rejects an empty list, so the list is opened by its
+         * first element. */
         separator = "                elements = { ";
         for (int i = 0; i < (int)c->node_count; i++)
                 if (i != self)
@@ -93,10 +96,12 @@ static void print_want(const struct family *f, const char *want, FILE *to)
 
 struct port {
         int number;
-        bool open; /* also for receivers that are no nodes: nobody knows their addresses */
+        /* The port is not filtered, because the mirror has receivers that are not nodes, and their addresses
+         * are unknown. */
+        bool open;
 };
 
-/* Where the mirrors of this node are asked, each port once. */
+/* Collects the distinct TCP ports of this node's mirrors, and returns their number. */
 static size_t ports_of(const struct config *c, int self, struct port port[static GROUPS_MAX])
 {
         size_t count = 0;
@@ -140,7 +145,7 @@ static void print_rules(const struct config *c, int self, const struct family *f
 
 void firewall_print_removal(FILE *to)
 {
-        /* naming the table first makes it exist, so that deleting it cannot fail */
+        /* Declare the table first, so that it exists and the deletion cannot fail. */
         fputs("table inet haven\ndelete table inet haven\n", to);
 }
 

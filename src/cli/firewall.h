@@ -1,18 +1,21 @@
-/* firewall.h - nftables rules that leave the heartbeat to the cluster's own nodes.
+/* Generates the nftables rules of `haven firewall`, which restrict cluster traffic to the cluster's own
+ * nodes.
  *
- * One table `inet haven`, replaced as a whole in one transaction, so that piping the rules in again is safe.
- * It judges three things on this node's link addresses, the heartbeat's UDP port, echo requests, and the TCP ports of
- * mirrors that have no receivers beside the nodes, and nothing else: neighbour discovery, path MTU messages, echo
- * replies and all other traffic pass by untouched. Packets are sealed anyway; the rules keep strangers from costing us
- * work, and from learning which nodes there are.
- */
+ * The rules form one table, `inet haven`, that is replaced as a whole in one transaction, so loading the
+ * rules again is safe. On this node's link addresses, the table filters only the UDP port of the heartbeats,
+ * echo requests, the TCP port of `haven apply`, and the TCP ports of mirrors that have no receivers other
+ * than the nodes. Neighbor discovery, path MTU messages, echo replies and all other traffic are not
+ * affected.
+ *
+ * Cluster packets are encrypted and authenticated in any case. The rules only prevent untrusted hosts from
+ * causing load, and from discovering the nodes. */
 #pragma once
 
 #include "config/config.h"
 
 #include <stdio.h>
 
-/* `self`: index into config.node. */
+/* Prints the rules for one node. `self` is an index into `c->node`. */
 void firewall_print(const struct config *c, int self, FILE *to);
-/* The rules that take the table away, if it is there. */
+/* Prints the commands that remove the table if it exists. */
 void firewall_print_removal(FILE *to);

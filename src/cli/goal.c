@@ -1,3 +1,4 @@
+/* Decides from a cluster status whether a goal (goal.h) has been reached. Performs no I/O. */
 #include "cli/goal.h"
 
 #include "base/text.h"
@@ -29,7 +30,7 @@ static enum goal_state report_node(enum goal_state state, const struct view_node
         return state;
 }
 
-/* Maintenance of a single resource does not keep its group from moving. */
+/* Returns true if maintenance mode keeps the group from moving. Maintenance of a single resource does not. */
 static bool is_suspended(const struct view *v, const struct view_group *g)
 {
         return v->maintenance || is(g->maintenance, "group node");
@@ -168,7 +169,7 @@ enum goal_state goal_evaluate(struct goal *goal, const struct view *v, char text
         }
         if (n && goal->kind == GOAL_NODE_STANDBY)
                 remember_groups(goal, v);
-        if (!v->quorum_held) /* the rest of the status may be outdated */
+        if (!v->quorum_held) /* Without quorum, the rest of the status may be outdated. */
                 return report(GOAL_PENDING, "this node has no quorum; see 'haven status'", text);
         if (g)
                 return goal->kind == GOAL_GROUP_STARTED ? group_started(goal, v, g, text)

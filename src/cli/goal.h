@@ -1,4 +1,4 @@
-/* goal.h - a state of the cluster that a command waits for. */
+/* A goal is a state of the cluster that `haven wait`, or a command with --wait, waits for. */
 #pragma once
 
 #include "api/view.h"
@@ -20,7 +20,7 @@ struct goal {
         const char *node; /* for a started group, NULL means any node */
         bool after_command; /* also wait for the moves that the command causes, and give up if an operator must act */
         size_t moved_count;
-        char moved[GROUPS_MAX][NAME_SIZE]; /* standby: the groups that were seen on the node */
+        char moved[GROUPS_MAX][NAME_SIZE]; /* for standby: the groups that were seen on the node */
 };
 
 enum goal_state {
@@ -34,14 +34,15 @@ enum goal_state {
 
 /* --- goal.c --- */
 
-/* `text` describes the reached state, or what is still missing. */
+/* Evaluates the goal against the status `v`. Writes to `text` a description of the reached state, or of what
+ * is still missing. */
 enum goal_state goal_evaluate(struct goal *goal, const struct view *v, char text[static GOAL_TEXT]);
 
 /* --- goal_wait.c --- */
 
-/* Reads --timeout. CLI_DONE, or a usage error. */
+/* Parses --timeout, or applies its default. Returns CLI_DONE, or the status of a usage error. */
 enum cli_status goal_timeout(const struct command *command, const struct arguments *a, span *ret_timeout);
-/* Evaluates the present status once. GOAL_PENDING if havend does not answer. */
+/* Evaluates the goal against the current status once. Returns GOAL_PENDING if havend does not answer. */
 enum goal_state goal_probe(struct goal *goal, const char *socket, char text[static GOAL_TEXT]);
-/* Prints the reached state, or an error. Continues across restarts of havend. */
+/* Waits for the goal, and prints the reached state or an error. Keeps waiting across restarts of havend. */
 enum cli_status goal_wait(struct goal *goal, const char *socket, span timeout);

@@ -1,4 +1,4 @@
-/* Follows the status of havend until a goal is reached. */
+/* Follows the status updates of havend until a goal (goal.h) is reached or the timeout expires. */
 #include "cli/goal.h"
 
 #include "api/view_json.h"
@@ -13,7 +13,9 @@
 #include <string.h>
 
 #define DEFAULT_TIMEOUT span_s(600)
-#define STUCK_AFTER     span_s(2)    /* a failure is often followed by a recovery at once */
+/* How long a goal must stay stuck before the wait fails. A failure is often followed by an immediate
+ * recovery. */
+#define STUCK_AFTER     span_s(2)
 #define FAILBACK_WITHIN span_ms(500) /* the leader moves groups back shortly after a node comes online */
 #define RETRY_MS        100
 
@@ -22,7 +24,7 @@ struct waiter {
         struct connection connection;
         struct view *view;
         enum goal_state state;
-        instant since; /* of the state */
+        instant since; /* when `state` last changed */
         bool connected;
         char text[GOAL_TEXT];
 };
@@ -82,7 +84,8 @@ static void take_line(struct waiter *w, const json_t *line)
         set_state(w, strcmp(cli_text(line, "code"), "busy") == 0 ? GOAL_PENDING : GOAL_INVALID);
 }
 
-/* Waits for at most `ms`, and evaluates the lines that have arrived. Returns whether there was one. */
+/* Waits for at most `ms` milliseconds, and evaluates the lines that have arrived. Returns true if there was
+ * at least one. */
 static bool receive(struct waiter *w, int ms)
 {
         struct pollfd input = {.fd = w->connection.fd, .events = POLLIN};
@@ -118,7 +121,8 @@ static bool is_decided(const struct waiter *w)
         return w->state == GOAL_INVALID || (w->state == GOAL_STUCK && command && has_lasted(w, STUCK_AFTER));
 }
 
-/* Returns false on a timeout. However short the timeout is, a havend that is running gets time to send one status. */
+/* Follows the status until the outcome is known. Returns false on a timeout. However short the timeout is, a
+ * running havend gets time to send one status. */
 static bool follow(struct waiter *w, const char *socket, span timeout)
 {
         instant end = instant_add(instant_now(), timeout),

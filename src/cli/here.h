@@ -1,11 +1,13 @@
-/* here.h - `haven active` and `haven run`: whether a group runs on this node, as libhaven says. */
+/* Helpers for the commands that ask libhaven whether a group runs on this node, such as `haven active` and
+ * `haven run`. Defined in command_active.c. */
 #pragma once
 
 #include "cli/cli.h"
 #include "haven.h"
 
-/* The run directory of the havend that has this socket. False, after saying so: the path is too long. */
+/* Derives havend's run directory from the path of its control socket. If the path is too long, prints an
+ * error and returns false. */
 bool here_directory(const char *socket, char *directory, size_t size);
-/* Says why the group is not here, if there is something to mend: a name that nobody knows, or, on a terminal,
- * no havend. `error`: of haven_role(). */
+/* Reports an error of haven_role() that the user can fix: an unknown group name or, only on a terminal, that
+ * havend is not running. Prints nothing if `error` is 0. */
 void here_say(const char *directory, const char *group, int error);

@@ -1,3 +1,5 @@
+/* `haven import`: selects the converter for another product's configuration (src/import), and writes the
+ * result. */
 #include "import/import.h"
 #include "cli/cli.h"
 #include "cli/result.h"
@@ -16,7 +18,7 @@
 static const struct {
         const char *name;
         void (*read)(struct import *im, int count, char *const *word);
-        int least; /* words behind the program's name */
+        int least; /* minimum number of arguments after the product's name */
         const char *words;
 } programs[] = {
         {"keepalived", import_keepalived, 1,
@@ -28,7 +30,7 @@ static const struct {
          "the path of cib.xml, or of a file with the output of 'crm configure show'"},
 };
 
-/* What is there already stays: somebody may need it. */
+/* Writes the result to a new file. An existing file is never overwritten, because it may still be needed. */
 static enum cli_status write_new(const char *path, const char *text, size_t size, bool secret)
 {
         int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, secret ? 0600 : 0644);
@@ -48,7 +50,8 @@ static enum cli_status write_new(const char *path, const char *text, size_t size
         return cli_fail("cannot write %s: %s", path, strerror(good ? errno : error));
 }
 
-/* The remarks come last: on a terminal they are what is read first. */
+/* Writes the converted configuration, and then the remarks. The remarks come last so that they remain visible
+ * on a terminal. */
 static enum cli_status finish(struct import *im, const char *path)
 {
         enum cli_status status = CLI_DONE;

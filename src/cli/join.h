@@ -1,4 +1,5 @@
-/* join.h - what `haven invite` and `haven join` share. */
+/* Functions shared by `haven invite` and `haven join`. Both run as root, and leave all network communication
+ * to the unprivileged helper haven-join. */
 #pragma once
 
 #include "cli/cli.h"
@@ -7,13 +8,15 @@
 #include <stdbool.h>
 #include <sys/types.h>
 
-/* Starts haven-join, which ends with us; `listening`: its descriptor 4, or -1. Our end of the socket to it,
- * or a negative errno. */
+/* Starts haven-join, which exits when the calling process does. `listening` is a listening socket that
+ * becomes the helper's descriptor 4, or -1. Returns the caller's end of the socket to the helper, or a
+ * negative errno. */
 int join_start(char *const *argv, int listening, pid_t *ret_pid);
-/* Closes the socket, and waits until it has gone. */
+/* Closes the socket to haven-join, and waits until the helper has exited. */
 void join_end(int fd, pid_t pid);
 
-/* Says how havend is started here. `init`: the node needs a memory first. */
+/* Prints the commands that start havend on this machine. With `init`, they include `haven init`, which
+ * creates the persistent state. */
 void join_print_next(bool init);
-/* Whether the state directory is one of a node that may vote. */
+/* Returns true if the state directory holds the persistent state of a node that may vote. */
 bool join_has_state(void);

@@ -1,5 +1,5 @@
-/* haven-join on the new server: finds who has invited it, proves that it knows the word, and hands on to root
- * what comes back. */
+/* The client mode of haven-join, which runs on the new server. It connects to the inviting node, proves that
+ * it knows the join token (the "word"), and passes the response to its parent, `haven join`. */
 #include "cli/join_wire.h"
 
 #include "base/ip.h"
@@ -15,7 +15,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define CONNECT_TIME span_s(5) /* to one address */
+#define CONNECT_TIME span_s(5) /* timeout for each address */
 #define ANSWER_TIME  span_s(20)
 #define PARCEL_TIME  span_s(90)
 #define WHERE        300
@@ -34,7 +34,7 @@ static int fail(const char *format, ...)
         return EXIT_FAILURE;
 }
 
-/* 0 or a negative errno. */
+/* Connects to one address, with a timeout. Returns 0 or a negative errno. */
 static int connect_to(const struct addrinfo *a, int *ret_fd)
 {
         int fd = socket(a->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0), error = 0;
@@ -70,7 +70,8 @@ static int say_unreachable(const char *where, const char *port, int error)
                     where, port, strerror(-error));
 }
 
-/* -1: it has said why. */
+/* Resolves `where`, and connects to the first address that works. Returns the socket, or reports the reason
+ * and returns -1. */
 static int find(const char *where, const char *port)
 {
         struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *all;
@@ -84,7 +85,7 @@ static int find(const char *where, const char *port)
         }
         for (const struct addrinfo *a = all; a && fd == -1; a = a->ai_next) {
                 int this_error = connect_to(a, &fd);
-                if (!error || this_error == -ECONNREFUSED) /* says more than silence */
+                if (!error || this_error == -ECONNREFUSED) /* A refusal is more informative than a timeout. */
                         error = this_error;
         }
         freeaddrinfo(all);
@@ -93,7 +94,7 @@ static int find(const char *where, const char *port)
         return fd;
 }
 
-/* False: it has said why. */
+/* Performs the handshake (join_seal.h). On failure, reports the reason and returns false. */
 static bool agree(int fd, const char *word, const char *where, struct join_keys *ret_keys)
 {
         uint8_t answer[JOIN_ANSWER];
@@ -119,7 +120,8 @@ static bool agree(int fd, const char *word, const char *where, struct join_keys 
         return false;
 }
 
-/* `hello`: HOST ADDRESS PORT. */
+/* Runs the whole exchange, and returns the exit status. `hello` has the form "HOST ADDRESS PORT": this
+ * machine's host name, and the address and port of the inviting node. */
 static int talk(const char *word, char *hello)
 {
         const char *host = strsep(&hello, " "), *where = strsep(&hello, " "), *port = hello;
@@ -142,7 +144,7 @@ static int talk(const char *word, char *hello)
         join_talk_say(JOIN_TALK_FD, parcel.kind, parcel.bytes, parcel.n);
         if (parcel.kind == JOIN_PARCEL && join_talk_hear(JOIN_TALK_FD, &outcome) == 0)
                 join_wire_say(fd, &keys, &outcome, instant_add(instant_now(), ANSWER_TIME));
-        return EXIT_SUCCESS; /* its memory goes with it */
+        return EXIT_SUCCESS; /* Nothing is freed, because the process exits. */
 }
 
 int join_call(void)

@@ -1,3 +1,5 @@
+/* Edits the text of a configuration to add a node for `haven invite`, using the line numbers of the syntax
+ * tree to find the places. */
 #include "cli/join_edit.h"
 
 #include "config/read.h"
@@ -7,7 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* A text that is written into, line by line; the lines keep their numbers. */
+/* The text being edited. Insertions into lists add no lines, so the line numbers of the syntax tree stay
+ * valid. */
 struct edit {
         char *text;
 };
@@ -32,7 +35,7 @@ static void insert(struct edit *e, const char *at, const char *what)
         memcpy(e->text + before, what, n);
 }
 
-/* The word in the line, whole; NULL: it is not there. */
+/* Returns the first occurrence of `word` as a whole word between `from` and the end of that line, or NULL. */
 static char *find_word(char *from, const char *word)
 {
         static const char *const parts = " \t\r\n{},=+()\"'";
@@ -44,19 +47,21 @@ static char *find_word(char *from, const char *word)
         return NULL;
 }
 
-/* Behind the last value of a list, which becomes one if it was none. */
+/* Appends `name` to a list setting. A single value is turned into a list in braces. */
 static void add_to_list(struct edit *e, const struct entry *list, const char *name)
 {
         const struct value *last = &list->value[list->value_count - 1];
         char *from = line_at(e, last->line), more[NAME_SIZE + 8];
 
-        if (from && last->line == list->place.line) { /* what stands before it there is not meant */
+        /* Skip the text up to the setting's name, where the same word might also occur. */
+        if (from && last->line == list->place.line) {
                 from = find_word(from, list->word);
                 from = from ? from + strlen(list->word) : NULL;
         }
         char *word = from ? find_word(from, last->text) : NULL;
         if (!word)
-                return; /* written as nobody writes it: the file is right without it, too */
+                /* The list is written in an unusual way. The file is also valid without the addition. */
+                return;
         char *end = word + strlen(last->text), *begin = word;
         end += *end == '"' || *end == '\'';
         begin -= begin > e->text && (begin[-1] == '"' || begin[-1] == '\'');
@@ -84,7 +89,8 @@ static void add_to_groups(struct edit *e, const struct config *c, const struct t
         }
 }
 
-/* Behind the last node's section if that is one line, else at the end. */
+/* Inserts the new section after the last node section if that is written on one line, and otherwise at the
+ * end of the file. */
 static void add_node(struct edit *e, const struct tree *t, const char *what)
 {
         const struct entry *last = NULL;

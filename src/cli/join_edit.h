@@ -1,13 +1,13 @@
-/* join_edit.h - writes a new node into a configuration, where a person would, and leaves all else as it is.
- */
+/* Adds a new node to the text of a configuration for `haven invite`. The node is written where an operator
+ * would put it, and the rest of the text is not changed. */
 #pragma once
 
 #include "config/config.h"
 
 #include <stddef.h>
 
-/* `text` is the file that `c` was read from (those that it includes are left alone). The node comes after the
- * other nodes, and last into each group that may run on all of them. The caller frees the result, which may
- * still have mistakes. */
+/* Returns a copy of `text` with the new node added. `text` is the main file from which `c` was read; included
+ * files are not changed. The node's section follows those of the other nodes, and the node is appended to
+ * each group that lists all existing nodes. The caller frees the result, and must validate it. */
 char *join_edit(const struct config *c, const char *text, const char *node, char *const *address,
                 size_t count);

@@ -1,4 +1,5 @@
-/* Whom `haven invite` lets in: a node of the configuration, or one that is written into it. */
+/* Decides which server `haven invite` admits (the "guest"): either a node of the configuration, or a new node
+ * that is added to it. */
 #include "cli/connection.h"
 #include "cli/join_edit.h"
 #include "cli/join_invite.h"
@@ -25,7 +26,8 @@ static bool has_addresses(const struct config_node *n, char *const *address, int
         return true;
 }
 
-/* Another configuration, with the node in it. False: it has said what is wrong. */
+/* Replaces the invitation's configuration, in memory only, with one that includes the new node. On failure,
+ * prints the reason and returns false. */
 static bool add_node(struct invitation *v, const char *name, char *const *address, size_t count)
 {
         char why[SOURCE_WHY];
@@ -56,8 +58,9 @@ static bool add_node(struct invitation *v, const char *name, char *const *addres
         return true;
 }
 
-/* Nodes come while havend runs, but its arbiter stays, and an odd number of nodes has none: no reload would
- * take them. False: it has said so. */
+/* Checks that the running arbiter is also the right one for `nodes` nodes. Nodes can be added while havend
+ * runs, but a reload cannot change the arbiter, and a cluster with an odd number of nodes has none. On
+ * failure, prints the reason and returns false. */
 static bool arbiter_stays(const struct invitation *v, size_t nodes)
 {
         const struct config *c = v->config;
@@ -77,7 +80,8 @@ static bool arbiter_stays(const struct invitation *v, size_t nodes)
         return stays;
 }
 
-/* False: it has said what is wrong. */
+/* Selects the named node as the guest, and adds it to the configuration if necessary. On failure, prints the
+ * reason and returns false. */
 static bool choose_named(struct invitation *v, const char *name, char *const *address, int count)
 {
         struct ip ip;
@@ -130,7 +134,7 @@ bool invite_choose(struct invitation *v, const struct arguments *a, const char *
         return false;
 }
 
-/* Somebody else of that name is in the cluster now. */
+/* Returns true if a node with this name is already online in the cluster. */
 static bool is_online(const struct invitation *v, const char *name)
 {
         json_t *answer = ask_quietly(v->socket, "status"), *node;

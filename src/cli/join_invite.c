@@ -1,4 +1,5 @@
-/* haven invite: lets one new server in, once, for some minutes. */
+/* `haven invite`: admits one new server to the cluster with a one-time token that is valid for a limited
+ * time. The helper haven-join (join_listen.c) handles the network. */
 #include "cli/join_invite.h"
 #include "cli/connection.h"
 #include "cli/join.h"
@@ -25,7 +26,8 @@
 #define LASTS      span_s(10 * 60)
 #define LASTS_MOST span_s(60 * 60)
 
-/* "HOST ADDRESS" */
+/* Answers a join request of the form "HOST ADDRESS" with the parcel or a refusal. Returns the index of the
+ * admitted node, or -1. */
 static int answer(const struct invitation *v, int fd, char *asks)
 {
         const char *host = text_clean(strsep(&asks, " "));
@@ -49,9 +51,10 @@ static int answer(const struct invitation *v, int fd, char *asks)
         return node;
 }
 
-/* --- afterwards --- */
+/* --- after the new server has joined --- */
 
-/* The file is what it was when the invitation was made, or it is left alone. */
+/* Writes the configuration with the new node. Fails without writing if the file has changed since the
+ * invitation was made. */
 static bool write_text(const struct invitation *v)
 {
         char path[PATH_MAX], why[SOURCE_WHY];
@@ -62,14 +65,15 @@ static bool write_text(const struct invitation *v)
         free(now);
         if (!same)
                 return false;
-        /* behind a link, too, with its owner and mode */
+        /* Follow symbolic links, and keep the file's owner and mode. */
         if (!realpath(v->path, path) || stat(path, &st) == -1 ||
             file_replace(path, v->text, strlen(v->text), st.st_mode & 07777) != 0)
                 return false;
         return chown(path, st.st_uid, st.st_gid) == 0;
 }
 
-/* False: no havend runs here. Sets *ret_everywhere if the other nodes have the new configuration too. */
+/* Puts the new configuration into effect. Returns false if havend is not running on this machine. Sets
+ * *ret_everywhere if the other nodes have also received the configuration. */
 static bool reload(const struct invitation *v, bool *ret_everywhere)
 {
         const char *socket = v->socket;
@@ -88,7 +92,7 @@ static bool reload(const struct invitation *v, bool *ret_everywhere)
         return true;
 }
 
-/* Others that are in the cluster already do not know of the new one. */
+/* Prints what the operator must do on the other existing nodes, which may not know the new node yet. */
 static void tell_the_others(const struct invitation *v, int node, bool runs, bool everywhere)
 {
         const struct config *c = v->config;
@@ -168,7 +172,9 @@ static enum cli_status wait_for_guest(const struct invitation *v, int fd)
         return status;
 }
 
-/* On this node's first address alone; the heartbeat's port, or any other where somebody has that. */
+/* Opens the listening socket, only on this node's first address. Uses the TCP port with the number of the
+ * heartbeat port, or any free port if that one is unavailable. On failure, prints the reason and returns
+ * false. */
 static bool open_door(struct invitation *v)
 {
         const struct config_node *self = &v->config->node[v->self];
@@ -203,7 +209,7 @@ static bool open_door(struct invitation *v)
         uint16_t port = ip_from_sockaddr((struct sockaddr *)&address, &ip);
         if (port == HAVEN_PORT)
                 snprintf(v->where, sizeof(v->where), "%s", self->address_text[0]);
-        else if (ip.family == AF_INET6) /* some shells make something else of brackets */
+        else if (ip.family == AF_INET6) /* Quoted, because some shells expand brackets. */
                 snprintf(v->where, sizeof(v->where), "'[%s]:%u'", self->address_text[0], port);
         else
                 snprintf(v->where, sizeof(v->where), "%s:%u", self->address_text[0], port);
@@ -251,7 +257,8 @@ static enum cli_status invite(struct invitation *v)
         return status;
 }
 
-/* A cluster's first node makes it, as `haven keygen` does. */
+/* Checks that the cluster key exists. On the first node of a new cluster, creates a missing key as `haven
+ * keygen` does. */
 static bool has_key(const struct invitation *v)
 {
         const struct config *c = v->config;

@@ -1,4 +1,4 @@
-/* join_invite.h - what `haven invite` knows of whom it lets in. */
+/* The state of an invitation, shared by the files that implement `haven invite`. */
 #pragma once
 
 #include "base/instant.h"
@@ -8,24 +8,28 @@
 
 struct invitation {
         const char *socket, *path;
-        struct config *config; /* with the new node in it */
-        char *old_text;        /* of the file, if that has to change; else NULL */
+        struct config *config; /* the configuration, including the new node */
+        char *old_text; /* the original text of the main file if that file must change; otherwise NULL */
         char *text;
         int self;
-        int guest; /* index into config->node; -1: whichever calls itself as one of them */
+        int guest; /* the invited node, as an index into `config->node`; -1 admits any configured node */
         int listening;
         span lasts;
-        char where[IP_TEXT + 12]; /* as it is typed */
+        char where[IP_TEXT + 12]; /* this node's address, as the user must type it for `haven join` */
 };
 
-/* join_guest.c */
-/* By the words of the command. `self`: this node's name. False: it has said what is wrong. */
+/* --- join_guest.c --- */
+/* Selects the invited node from the command's arguments. `self` is this node's name. On failure, prints the
+ * reason and returns false. */
 bool invite_choose(struct invitation *v, const struct arguments *a, const char *self);
-/* Index of the node that a machine of that name may become, or -1 with the reason. */
+/* Returns the index of the node as which a machine with the host name `host` may join. If the machine may not
+ * join, writes the reason to `why` and returns -1. */
 int invite_judge(const struct invitation *v, const char *host, char *why, size_t size);
 
-/* join_pack.c */
-/* Whether the cluster was ever led: then its new nodes wait to be taken in, without `haven init`. */
+/* --- join_pack.c --- */
+/* Returns true if the cluster has ever had a leader. A new node of such a cluster does not run `haven init`,
+ * but waits until the other nodes accept it. */
 bool invite_cluster_runs(const struct invitation *v);
-/* What that node is to get (join_parcel.h), the caller's to free; NULL: a file cannot be read. */
+/* Returns the encoded parcel (join_parcel.h) for `node`, which the caller frees. Returns NULL if a file
+ * cannot be read or the parcel is too large. */
 uint8_t *invite_pack(const struct invitation *v, int node, size_t *ret_n);

@@ -1,4 +1,6 @@
-/* haven-join where somebody was invited: waits for who knows the word, and gives him what root has packed. */
+/* The server mode of haven-join, which runs on the inviting node. It waits for a client that knows the join
+ * token (the "word"), and sends that client the parcel from its parent, `haven invite`. The parent runs as
+ * root, and is called "root" below. */
 #include "cli/join_wire.h"
 
 #include "base/ip.h"
@@ -11,16 +13,16 @@
 #include <unistd.h>
 
 #define GUESTS_MAX 16
-#define HELLO_TIME span_s(10) /* from the connection to a whole hello */
+#define HELLO_TIME span_s(10) /* timeout from accepting a connection to receiving the whole hello */
 #define ASK_TIME   span_s(10)
 #define GIVE_TIME  span_s(60)
-#define WRITE_TIME span_s(120) /* until he says what became of it */
-#define TRIES_MAX  5           /* wrong words: a person has one, read aloud wrong or of yesterday */
+#define WRITE_TIME span_s(120) /* timeout for the client to install the files and report the outcome */
+#define TRIES_MAX  5           /* maximum number of wrong tokens; allows for a mistyped or outdated token */
 #define ASK_MAX    128
 
-/* Who has connected, and has not said a whole hello yet. */
+/* A client that has connected, but has not sent a complete hello yet. */
 struct guest {
-        int fd; /* -1: free */
+        int fd; /* -1 if the slot is free */
         instant until;
         size_t used;
         uint8_t hello[JOIN_HELLO];
@@ -42,7 +44,8 @@ static void let_go(struct guest *g)
         g->fd = -1;
 }
 
-/* The oldest gives way: nobody keeps others out by saying nothing. */
+/* Accepts a connection. If all slots are in use, the oldest connection is dropped, so that idle clients
+ * cannot lock others out. */
 static void admit(struct listener *l)
 {
         struct sockaddr_storage from;
@@ -71,7 +74,8 @@ static void note_try(struct listener *l, const struct guest *g)
         l->over = true;
 }
 
-/* What root says to "HOST ADDRESS". False: root has gone. */
+/* Sends the join request "HOST ADDRESS" to the parent, and waits for its answer. Returns false if the parent
+ * has exited. */
 static bool ask_root(const struct guest *g, const struct join_message *host, struct join_message *ret_answer)
 {
         char text[ASK_MAX + IP_TEXT + 2];
@@ -81,7 +85,8 @@ static bool ask_root(const struct guest *g, const struct join_message *host, str
                join_talk_hear(JOIN_TALK_FD, ret_answer) == 0;
 }
 
-/* He has been given all. What he says of it comes when he has written it. */
+/* Waits until the client has installed the parcel and reported the outcome, and passes that outcome to the
+ * parent. */
 static void hear_outcome(struct guest *g, struct join_keys *keys)
 {
         struct join_message outcome;
@@ -103,7 +108,7 @@ static void serve(struct listener *l, struct guest *g)
         struct join_message host = {0}, given = {0};
         instant soon = instant_add(instant_now(), ASK_TIME);
 
-        /* who repeats what he has heard of another's hello cannot seal anything */
+        /* An attacker who replays a captured hello gets an answer, but cannot encrypt the next message. */
         if (!join_answer(l->word, g->hello, answer, &keys) ||
             join_write(g->fd, answer, sizeof(answer), soon) != 0 ||
             join_wire_hear(g->fd, &keys, ASK_MAX, soon, &host) != 0) {
@@ -113,7 +118,8 @@ static void serve(struct listener *l, struct guest *g)
         l->over = host.kind != JOIN_ASKS || !ask_root(g, &host, &given);
         if (!l->over) {
                 int error = join_wire_say(g->fd, &keys, &given, instant_add(instant_now(), GIVE_TIME));
-                l->over = given.kind == JOIN_PARCEL; /* once, whatever became of it */
+                /* The parcel is sent only once, whether or not it arrives. */
+                l->over = given.kind == JOIN_PARCEL;
                 if (l->over && error)
                         join_talk_say_text(JOIN_TALK_FD, JOIN_LOST, g->from);
                 else if (l->over)
@@ -138,7 +144,7 @@ static void hear(struct listener *l, struct guest *g)
         let_go(g);
 }
 
-/* Returns when something has come, or somebody's time is over. */
+/* Waits until a socket is readable, or until the invitation or a client times out. */
 static void wait(struct listener *l, struct pollfd p[static GUESTS_MAX + 2])
 {
         instant until = l->until, now = instant_now();
@@ -175,7 +181,7 @@ int join_listen(span lasts)
                         return join_talk_say_text(JOIN_TALK_FD, JOIN_LATE, "") ? EXIT_FAILURE : EXIT_SUCCESS;
                 wait(&l, p);
                 if (p[0].revents)
-                        break; /* root has ended: it says nothing unasked */
+                        break; /* The parent never sends anything unasked, so it has exited. */
                 for (int i = 0; i < GUESTS_MAX && !l.over; i++)
                         if (p[i + 2].revents)
                                 hear(&l, &l.guest[i]);

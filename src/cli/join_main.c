@@ -1,5 +1,5 @@
-/* haven-join: the part of `haven invite` and `haven join` that is on the net. It has no privilege, and lives
- * as long as the one of them that has started it. */
+/* The entry point of haven-join, the helper that does the network communication of `haven invite` and `haven
+ * join`. It runs without privileges, and exits when the command that started it does. */
 #include "cli/join_wire.h"
 
 #include "base/privilege.h"
@@ -24,7 +24,8 @@ int main(int argc, char **argv)
                         privilege_explain_user_switch(error, cause));
                 return EXIT_FAILURE;
         }
-        prctl(PR_SET_DUMPABLE, 0); /* nobody else's process looks for the key in here */
+        /* Prevent other processes from reading the cluster key from this process's memory. */
+        prctl(PR_SET_DUMPABLE, 0);
         signal(SIGPIPE, SIG_IGN);
         if (argc == 3 && strcmp(argv[1], "listen") == 0 && span_parse(argv[2], &lasts) == 0)
                 return join_listen(lasts);

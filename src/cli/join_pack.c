@@ -1,4 +1,5 @@
-/* What a new server gets from the one that has invited it. */
+/* Builds the parcel that `haven invite` sends to a new server: the cluster key and the configuration
+ * files. */
 #include "cli/connection.h"
 #include "cli/join_invite.h"
 #include "cli/join_parcel.h"
@@ -27,7 +28,8 @@ bool invite_cluster_runs(const struct invitation *v)
         return led || (state_load(CLI_STATE_DIR, &s, text) == 0 && s.document.version.n > 0);
 }
 
-/* NULL: it cannot be read. */
+/* Reads a whole file. Returns its contents, which the caller frees, or NULL if the file cannot be read or is
+ * too large. */
 static uint8_t *read_bytes(const char *path, size_t *ret_n, uint16_t *ret_mode)
 {
         struct stat st;
@@ -45,7 +47,8 @@ static uint8_t *read_bytes(const char *path, size_t *ret_n, uint16_t *ret_mode)
         return bytes;
 }
 
-/* As the first file names it: from its own directory, where it can be. */
+/* Names an included file relative to the directory of the main file `first`. A file outside that directory
+ * keeps its full path. */
 static void name_file(const char *first, const char *path, char name[static PATH_SIZE])
 {
         const char *slash = strrchr(first, '/');
@@ -54,7 +57,8 @@ static void name_file(const char *first, const char *path, char name[static PATH
         text_copy(name, PATH_SIZE, strncmp(first, path, n) == 0 ? path + n : path);
 }
 
-/* The first file and what it includes. False: one of them cannot be read. */
+/* Adds the main file and the files that it includes to the parcel. Returns false if one of them cannot be
+ * read. */
 static bool add_files(const struct invitation *v, struct join_parcel *p)
 {
         struct tree t;

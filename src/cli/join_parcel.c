@@ -1,3 +1,4 @@
+/* Encodes and decodes the parcel that `haven invite` sends to `haven join`. */
 #include "cli/join_parcel.h"
 
 #include "base/bytes.h"
@@ -7,8 +8,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* version u8, flags u8, cluster, from and node as texts, the key, files u8, the files; more may follow one
- * day. A file: path text, mode u16, length u32, its bytes. */
+/* Format of a parcel: version u8, flags u8, `cluster`, `from` and `node` as strings, the key as a file, the
+ * number of files u8, and the files. Trailing bytes are ignored, so that fields can be appended.
+ *
+ * Format of a file: path string, mode u16, length u32, and the contents. */
 #define VERSION   1
 #define FLAG_RUNS 1
 #define ROOM_FILE (1 + PATH_SIZE + 2 + 4)

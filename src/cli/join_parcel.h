@@ -1,4 +1,5 @@
-/* join_parcel.h - what a new server gets: the cluster's key and configuration. */
+/* The parcel is the message that `haven invite` sends to `haven join`. It contains the cluster key and the
+ * configuration files. */
 #pragma once
 
 #include "config/config.h"
@@ -9,22 +10,26 @@
 #include <stdint.h>
 
 struct join_file {
-        char path[PATH_SIZE]; /* as an included file is found from the first one; "": the first one itself */
+        /* "" for the main file; for an included file, its path, relative to the main file's directory if
+         * possible */
+        char path[PATH_SIZE];
         uint16_t mode;
         const uint8_t *bytes;
         size_t n;
 };
 
 struct join_parcel {
-        char cluster[NAME_SIZE], from[NAME_SIZE], node[NAME_SIZE]; /* who gives, and who gets it */
-        bool runs; /* the cluster has been led already: the new node waits to be taken in, without `haven
-                      init` */
+        /* The names of the cluster, the inviting node and the new node. */
+        char cluster[NAME_SIZE], from[NAME_SIZE], node[NAME_SIZE];
+        /* The cluster has had a leader, so the new node skips `haven init` and waits until the other nodes
+         * accept it. */
+        bool runs;
         struct join_file key;
         size_t file_count;
         struct join_file file[CONFIG_FILES_MAX];
 };
 
-/* As bytes, the caller's to free; NULL: more than JOIN_BYTES_MAX. */
+/* Returns the encoded parcel, which the caller frees, or NULL if it could exceed JOIN_BYTES_MAX. */
 uint8_t *join_parcel_encode(const struct join_parcel *p, size_t *ret_n);
-/* 0 or -EBADMSG. What it holds points into `bytes`. */
+/* Decodes a parcel. Returns 0 or -EBADMSG. The file contents in the result point into `bytes`. */
 int join_parcel_decode(const uint8_t *bytes, size_t n, struct join_parcel *ret_parcel);

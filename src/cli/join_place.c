@@ -1,3 +1,4 @@
+/* Installs the files that `haven join` has received, with backups that allow a rollback. */
 #include "cli/join_place.h"
 
 #include "base/file.h"
@@ -28,7 +29,8 @@ static bool holds(const char *path, const void *bytes, size_t n)
         return same;
 }
 
-/* PATH.before-join, or the next number behind it that is free. */
+/* Renames the file to PATH.before-join, or to PATH.before-join.N with the first free number if that name is
+ * taken. */
 static int put_aside(struct place *p)
 {
         char aside[PATH_SIZE];

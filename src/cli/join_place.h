@@ -1,5 +1,5 @@
-/* join_place.h - puts files where they belong, and all of it back if something is wrong. What was there is
- * kept aside, as PATH.before-join. */
+/* Installs files for `haven join` in a way that can be undone. A file that is replaced is kept as
+ * PATH.before-join. */
 #pragma once
 
 #include "config/config.h"
@@ -14,14 +14,17 @@ struct places {
         size_t count;
         struct place {
                 char path[PATH_SIZE];
-                char aside[PATH_SIZE]; /* where the former one is now; "": there was none, or the same */
-                bool fresh;            /* there is a new one */
+                /* The backup of the previous file; "" if there was no file, or if it was identical. */
+                char aside[PATH_SIZE];
+                bool fresh; /* a new file was written, which undoing must remove */
         } place[PLACES_MAX];
 };
 
-/* 0 or a negative errno; then that file is as it was. */
+/* Installs a file, and records the change in `p`. Returns 0 or a negative errno; on failure, the file is
+ * unchanged. */
 int place_file(struct places *p, const char *path, const void *bytes, size_t n, unsigned mode);
-/* Keeps it aside; nothing takes its place. It need not be there. */
+/* Moves the file at `path` to its backup name without replacing it. A missing file is not an error. Returns 0
+ * or a negative errno. */
 int place_nothing(struct places *p, const char *path);
-/* All as before. */
+/* Undoes all changes that `p` records, in reverse order. */
 void places_undo(struct places *p);

@@ -1,3 +1,5 @@
+/* The handshake and message encryption of haven-join, built on libsodium's X25519, BLAKE2b and
+ * XChaCha20-Poly1305. */
 #include "cli/join_seal.h"
 
 #include <assert.h>
@@ -20,7 +22,8 @@ static void key_of(const char *word, uint8_t key[static KEY])
         crypto_generichash(key, KEY, (const uint8_t *)word, strlen(word), magic, MAGIC);
 }
 
-/* Keyed BLAKE2b over what both have seen so far; each use has a letter of its own. */
+/* Computes a keyed BLAKE2b hash of the handshake so far. The letter `use` separates the purposes: 'H' for the
+ * hello, 'A' for the answer, and 'K' for the session keys. */
 static void hash(const uint8_t key[static KEY], char use, const uint8_t *hello, const uint8_t *answer,
                  const uint8_t *shared, uint8_t *to, size_t n)
 {
@@ -46,7 +49,8 @@ static bool is_good(const uint8_t key[static KEY], char use, const uint8_t *hell
         return sodium_memcmp(wanted, given, HASH) == 0;
 }
 
-/* `joins`: whose keys they are. False: the other's key is none. */
+/* Derives the session keys. `joins` is true on the joining machine. Returns false if the peer's public key is
+ * invalid. */
 static bool make_keys(const uint8_t word[static KEY], const uint8_t secret[static KEY], bool joins,
                       const uint8_t *hello, const uint8_t *answer, struct join_keys *ret_keys)
 {
@@ -101,7 +105,8 @@ bool join_agree(struct join_asking *a, const uint8_t answer[static JOIN_ANSWER],
         return good;
 }
 
-/* Each key seals one message after the other, so a count is a nonce that never comes again. */
+/* Builds the next nonce from the message counter `n`, and increments the counter. Each direction has its own
+ * key and counter, so a nonce is never reused with the same key. */
 static void count(uint64_t *n, uint8_t nonce[static crypto_aead_xchacha20poly1305_ietf_NPUBBYTES])
 {
         memset(nonce, 0, crypto_aead_xchacha20poly1305_ietf_NPUBBYTES);

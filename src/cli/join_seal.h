@@ -1,12 +1,15 @@
-/* join_seal.h - two machines agree on keys over a net that anybody may read and write, by a word that both
- * know and that never travels.
+/* The key exchange and encryption of haven-join. Two machines agree on session keys over an untrusted
+ * network. They authenticate each other with the join token (the "word"), which both know and which is never
+ * transmitted.
  *
- * Who joins sends a hello: a fresh X25519 key and a hash of it, keyed with the word. Only to a hello of who
- * knows the word there is an answer: the other's key, and a hash of both. The keys that seal what follows
- * come from the exchange and the word together. So a listener learns nothing, also one that learns the word
- * later; one between the two cannot put keys of its own in; and what was recorded is of no use another time.
+ * The joining machine sends a hello: a fresh X25519 public key, and a hash of that key, keyed with the token.
+ * The inviting node answers only if the hash is correct. The answer is its own public key, and a keyed hash
+ * of both keys. The session keys are derived from both the exchange and the token. An eavesdropper therefore
+ * learns nothing, even after obtaining the token later. A man in the middle cannot substitute other keys, and
+ * a recorded session cannot be replayed.
  *
- * Pure but for the random keys. sodium_init() must have been called. */
+ * The functions have no side effects, apart from generating random keys. sodium_init() must have been
+ * called. */
 #pragma once
 
 #include "cli/join_word.h"
@@ -15,31 +18,35 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define JOIN_HELLO  80 /* bytes */
+#define JOIN_HELLO  80 /* sizes in bytes */
 #define JOIN_ANSWER 64
-#define JOIN_SEAL   16 /* what sealing adds */
+#define JOIN_SEAL   16 /* bytes that encryption adds to a message */
 
 struct join_keys {
         uint8_t send[32], receive[32];
-        uint64_t sent, received; /* messages */
+        uint64_t sent, received; /* message counters */
 };
 
-/* What who joins keeps until the answer is there. */
+/* The state that the joining machine keeps until the answer arrives. */
 struct join_asking {
         uint8_t word[32];
         uint8_t secret[32];
         uint8_t hello[JOIN_HELLO];
 };
 
+/* Creates the hello of the joining machine in `ret_asking->hello`. */
 void join_ask(const char *word, struct join_asking *ret_asking);
-/* False: it knows not the word, and gets nothing. */
+/* Verifies a hello, builds the answer and derives the session keys. Returns false if the sender does not know
+ * the token; no answer must be sent then. */
 bool join_answer(const char *word, const uint8_t hello[static JOIN_HELLO], uint8_t answer[static JOIN_ANSWER],
                  struct join_keys *ret_keys);
-/* False: the answer is of somebody who does not know the word. Wipes `asking`. */
+/* Verifies the answer and derives the session keys. Returns false if the sender does not know the token.
+ * Wipes `asking`. */
 bool join_agree(struct join_asking *asking, const uint8_t answer[static JOIN_ANSWER],
                 struct join_keys *ret_keys);
 
-/* Writes n + JOIN_SEAL bytes to `to`. */
+/* Encrypts and authenticates a message. Writes n + JOIN_SEAL bytes to `to`. */
 void join_seal(struct join_keys *k, const uint8_t *bytes, size_t n, uint8_t *to);
-/* Opens in place what is `n` bytes with its seal. False: it is not what the other has sealed next. */
+/* Verifies and decrypts a message in place. `n` includes the JOIN_SEAL bytes. Returns false unless this is
+ * the next message that the peer has encrypted. */
 bool join_open(struct join_keys *k, uint8_t *bytes, size_t n);

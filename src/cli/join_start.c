@@ -1,3 +1,5 @@
+/* Starts and stops the helper haven-join for `haven invite` and `haven join`, and prints the next steps for
+ * the operator. */
 #include "cli/join.h"
 
 #include "main/paths.h"
@@ -10,7 +12,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-/* In the child. Never the same descriptor, which would keep its close-on-exec flag. */
+/* Executes haven-join in the child process. The sockets are first duplicated to higher numbers, because
+ * dup2() onto the same descriptor would keep its close-on-exec flag. */
 static void become(const char *program, char *const *argv, int talk, int listening)
 {
         int other = fcntl(talk, F_DUPFD, JOIN_LISTEN_FD + 1);

@@ -1,5 +1,5 @@
-/* haven join: fetches key and configuration from the server that has invited this one, and puts them in
- * place. */
+/* `haven join`: fetches the cluster key and the configuration from the inviting node, and installs them. The
+ * helper haven-join (join_call.c) handles the network. */
 #include "cli/connection.h"
 #include "cli/join.h"
 #include "cli/join_parcel.h"
@@ -24,9 +24,10 @@ static void on_mistake(void *user, const char *file, int line, const char *text)
         config_print_mistake(stderr, file, line, text);
 }
 
-/* --- what it is asked with --- */
+/* --- arguments --- */
 
-/* "HOST ADDRESS PORT" for haven-join. False: this is no address. */
+/* Parses the address that the user typed, and builds the message "HOST ADDRESS PORT" for haven-join. Returns
+ * false if the address is invalid. */
 static bool say_where(const char *typed, char *text, size_t size)
 {
         char host[HOST_NAME_MAX + 1] = "", where[256];
@@ -53,7 +54,8 @@ static bool say_where(const char *typed, char *text, size_t size)
         return true;
 }
 
-/* Typed behind the address, or on standard input, where nobody else sees it. */
+/* Reads the join token from the second argument, or from standard input, where other users cannot see it.
+ * Returns false if the token is mistyped. */
 static bool take_word(const struct arguments *a, char word[static JOIN_WORD])
 {
         char typed[128] = "";
@@ -65,9 +67,10 @@ static bool take_word(const struct arguments *a, char word[static JOIN_WORD])
         return fgets(typed, sizeof(typed), stdin) && join_word_read(typed, word);
 }
 
-/* --- what has come --- */
+/* --- installing the parcel --- */
 
-/* What a file that includes others calls them is seen from its own directory. */
+/* Computes the local path of a file in the parcel. A relative name is resolved against the directory of the
+ * main file `first`, and "" is the main file itself. */
 static int find_path(const char *first, const char *name, char path[static PATH_SIZE])
 {
         const char *slash = strrchr(first, '/');
@@ -83,8 +86,8 @@ struct taking {
         const struct join_parcel *parcel;
         struct places places;
         struct config *config;
-        bool known;                /* the key was here before: so this node's memory is of this cluster */
-        char why[PATH_SIZE + 160]; /* nothing came of it */
+        bool known; /* the same key was already installed, so the persistent state belongs to this cluster */
+        char why[PATH_SIZE + 160]; /* the reason for a failure; "" on success */
 };
 
 static bool fail(struct taking *t, const char *format, ...) __attribute__((format(printf, 2, 3)));
@@ -139,7 +142,8 @@ static bool put_key(struct taking *t)
         return true;
 }
 
-/* What a node of another cluster has promised and seen is nothing to this one. */
+/* Moves away any persistent state that belongs to another cluster. The votes and the alert state of that
+ * cluster are meaningless in this one. */
 static bool forget_other_cluster(struct taking *t)
 {
         static const char *const names[] = {PATH_CLUSTER, "watch"};
@@ -205,7 +209,7 @@ static enum cli_status take(const struct join_message *m, int fd)
         return CLI_DONE;
 }
 
-/* --- */
+/* --- the command --- */
 
 static enum cli_status fetch(const char *word, const char *hello)
 {

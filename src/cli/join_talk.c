@@ -1,3 +1,5 @@
+/* Message framing between haven(8) and haven-join, and socket I/O with deadlines. Both programs use this
+ * file. */
 #include "cli/join_talk.h"
 
 #include "base/bytes.h"
@@ -8,9 +10,10 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#define HEAD 5 /* kind u8, length u32 */
+#define HEAD 5 /* size of the message header: kind u8, length u32 */
 
-/* 0: it can be read or written, or has an error that shows then. */
+/* Waits for `events` on `fd`. Returns 0 if the socket is ready or has an error that the next call will
+ * report, and otherwise a negative errno. */
 static int wait_for(int fd, short events, instant until)
 {
         struct pollfd p = {.fd = fd, .events = events};
@@ -57,7 +60,8 @@ int join_write(int fd, const void *bytes, size_t n, instant until)
         return 0;
 }
 
-/* The two trust each other to go on. */
+/* Returns a deadline that is practically unlimited, because the two processes trust each other to make
+ * progress. */
 static instant one_day(void)
 {
         return instant_add(instant_now(), span_s(24 * 60 * 60));

@@ -1,3 +1,4 @@
+/* Framing of the encrypted messages that two haven-join processes exchange. */
 #include "cli/join_wire.h"
 
 #include "base/bytes.h"
@@ -8,7 +9,7 @@
 
 #define LENGTH 4
 
-/* Length u32; sealed: kind u8, the message's bytes. */
+/* Sends a packet. The format is a length u32, followed by the encrypted kind u8 and message bytes. */
 int join_wire_say(int fd, struct join_keys *keys, const struct join_message *m, instant until)
 {
         size_t n = 1 + m->n;
@@ -52,6 +53,6 @@ int join_wire_hear(int fd, struct join_keys *keys, size_t most, instant until,
         }
         *ret_message = (struct join_message){.kind = bytes[0], .n = n - 1 - JOIN_SEAL, .bytes = bytes};
         memmove(bytes, bytes + 1, ret_message->n);
-        bytes[ret_message->n] = '\0'; /* where the seal was */
+        bytes[ret_message->n] = '\0'; /* There is room for the NUL where the authentication tag was. */
         return 0;
 }

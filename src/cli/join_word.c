@@ -1,3 +1,4 @@
+/* Generates and validates the one-time tokens of `haven invite` and `haven join`. */
 #include "cli/join_word.h"
 
 #include <ctype.h>
@@ -5,8 +6,8 @@
 #include <string.h>
 
 #define SYMBOLS 18
-#define PART    6  /* between two hyphens */
-#define BASE    29 /* a prime: each slip and each exchange of two symbols changes the sum */
+#define PART    6  /* symbols between two hyphens */
+#define BASE    29 /* a prime, so that any wrong symbol and any swap of two symbols changes the checksum */
 
 static const char alphabet[BASE + 1] = "0123456789acdefghjkmnpqrtvwxy";
 static const char taken_for[][2] = {{'o', '0'}, {'i', '1'}, {'l', '1'}, {'z', '2'},

@@ -1,16 +1,17 @@
-/* join_word.h - the word that lets a new server in once: "k3mw9q-7xh4dn-2ytrcp".
+/* The join token (the "word"), which admits one new server to the cluster. An example is
+ * "k3mw9q-7xh4dn-2ytrcp".
  *
- * 17 random symbols of 29, more than 82 bits, and one that a mistyped word does not match. The alphabet has
- * none of letters and digits that look alike but one, and takes the others for that one: O for 0, I and L for
- * 1, Z for 2, S for 5, B for 8, U for V. */
+ * A token has 17 random symbols from an alphabet of 29, which gives more than 82 bits, and one check symbol
+ * that detects typing errors. Of each set of similar-looking characters, the alphabet contains only one, and
+ * the others are accepted as that one: O as 0, I and L as 1, Z as 2, S as 5, B as 8, and U as V. */
 #pragma once
 
 #include <stdbool.h>
 
-#define JOIN_WORD 21 /* with its hyphens and the end */
+#define JOIN_WORD 21 /* buffer size, including the hyphens and the terminating NUL */
 
-/* sodium_init() must have been called. */
+/* Generates a random token. sodium_init() must have been called. */
 void join_word_make(char word[static JOIN_WORD]);
-/* What a person has typed, in capitals or not, with hyphens and blanks or without, as join_word_make() wrote
- * it. False: it is mistyped. */
+/* Converts a typed token to the form that join_word_make() produces. Case, hyphens and whitespace are
+ * ignored. Returns false if the token is mistyped. */
 bool join_word_read(const char *typed, char word[static JOIN_WORD]);

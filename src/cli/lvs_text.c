@@ -1,10 +1,11 @@
+/* Prints the state of the directors (load balancers) as text, either in full or as a list of changes. */
 #include "cli/lvs_text.h"
 
 #include "cli/cli.h"
 
 #include <string.h>
 
-/* "1.2 MB/s" */
+/* Prints a data rate, such as "1.2 MB/s". */
 static void print_rate(long long bytes_s, FILE *to)
 {
         static const char *const units[] = {"B/s", "kB/s", "MB/s", "GB/s"};
@@ -64,7 +65,7 @@ static void print_server(const json_t *server, bool there, const char *before, F
         print_checks(server, to);
 }
 
-/* What is in the kernel of a node that stands by, where that is not all. */
+/* Explains why a standby node has loaded a virtual service into the kernel only partly, or not at all. */
 static void print_standing(const json_t *service, FILE *to)
 {
         if (strcmp(cli_text(service, "standing"), "self") == 0)
@@ -75,7 +76,8 @@ static void print_standing(const json_t *service, FILE *to)
                         "; this standby node already has the service's IP address, so the virtual service is added to the kernel's table only when this node takes over the group");
 }
 
-/* `there`: in the kernel, if all is well. */
+/* Prints a virtual service and its real servers. `there` is true if the service is expected to be in the
+ * kernel's table. */
 static void print_service(const json_t *service, bool there, FILE *to)
 {
         const json_t *server, *fallback = json_object_get(service, "fallback");
@@ -144,7 +146,8 @@ void lvs_print(const json_t *lvs, FILE *to)
 
 #define WHAT_SIZE 256
 
-/* The element of a list whose members `key` and `other` (may be NULL) are as in `like`. */
+/* Returns the element of `list` whose members `key` and `other` equal those of `like`, or NULL. `other` may
+ * be NULL. */
 static const json_t *find(const json_t *list, const json_t *like, const char *key, const char *other)
 {
         const json_t *element;

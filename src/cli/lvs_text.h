@@ -1,4 +1,5 @@
-/* lvs_text.h - what the directors of a node do, for people: the answer to `lvs` as text. */
+/* Formats havend's response to "lvs", the state of a node's directors (load balancers), as text for `haven
+ * lvs` and `haven watch`. */
 #pragma once
 
 #include <jansson.h>
@@ -7,6 +8,6 @@
 
 bool lvs_has_directors(const json_t *lvs);
 void lvs_print(const json_t *lvs, FILE *to);
-/* A line for each thing that is another: a director's state, a service's, a server's with its weight. `old`
- * may be NULL: everything is new. */
+/* Prints one line for each change from `old` to `now` in the state of a director, a virtual service or a real
+ * server, or in a server's weight. If `old` is NULL, everything is printed as new. */
 void lvs_print_changes(const json_t *old, const json_t *now, FILE *to);

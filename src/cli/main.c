@@ -1,3 +1,5 @@
+/* The entry point of haven(8): parses the global options, and runs the command. Also defines the small
+ * helpers of cli.h. */
 #include "cli/cli.h"
 
 #include "api/view_json.h"
@@ -22,7 +24,7 @@ bool cli_screen(void)
 
 bool cli_colour(void)
 {
-        const char *no = getenv("NO_COLOR"); /* no-color.org */
+        const char *no = getenv("NO_COLOR"); /* See no-color.org. */
 
         return cli_screen() && !(no && *no);
 }
@@ -125,18 +127,19 @@ enum cli_status cli_flush(void)
         errno = 0;
         if (fflush(stdout) == 0 && !ferror(stdout))
                 return CLI_DONE;
-        int error = errno; /* 0: of an earlier line, and nobody knows any more */
+        int error = errno; /* 0 if an earlier write failed, whose cause is no longer known */
         return cli_fail("cannot write the output%s%s", error ? ": " : "", error ? strerror(error) : "");
 }
 
-/* What was printed may not have reached anybody: a full disk must not pass for success. */
+/* Flushes the output of a successful command, so that a write error, such as a full disk, is not reported as
+ * success. */
 static enum cli_status finish(enum cli_status status)
 {
         return status == CLI_DONE ? cli_flush() : status;
 }
 
-/* Standard error is unbuffered. If both streams go to one pipe or file, buffered output would appear after the
- * warnings and errors that follow it. */
+/* Makes stdout line-buffered if it shares a pipe or file with stderr. Standard error is unbuffered, so
+ * buffered output would otherwise appear after the warnings and errors that follow it. */
 static void keep_output_in_order(void)
 {
         struct stat out, err;
@@ -146,7 +149,7 @@ static void keep_output_in_order(void)
                 setvbuf(stdout, NULL, _IOLBF, 0);
 }
 
-/* The first of the words that names a command, or NULL. */
+/* Returns the first command that one of the words names, or NULL. */
 static const struct command *first_command(int count, char **word)
 {
         const struct command *command = NULL;

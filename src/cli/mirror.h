@@ -1,4 +1,4 @@
-/* mirror.h - what the operations of `haven mirror` share. */
+/* Declarations shared by the operations of `haven mirror`. */
 #pragma once
 
 #include "base/instant.h"
@@ -8,7 +8,7 @@
 
 #include <limits.h>
 
-#define MIRROR_PRIMARY (-1) /* in place of the index of a node */
+#define MIRROR_PRIMARY (-1) /* special targets, used in place of a node index */
 #define MIRROR_LOCAL   (-2)
 
 /* One operation on one path. */
@@ -17,23 +17,25 @@ struct mirror_run {
         const struct config *config;
         const struct config_group *group;
         const struct config_resource *mirror;
-        char path[PATH_MAX]; /* relative to the mirrored directory; "" is all of it */
+        char path[PATH_MAX]; /* relative to the mirrored directory; "" for the whole directory */
         enum cli_status status;
-        char error[REQUEST_ERROR]; /* of the last request that has failed */
+        char error[REQUEST_ERROR]; /* the reason for the last failed request */
 };
 
 typedef void mirror_row_fn(struct mirror_run *run, const json_t *row, void *user);
 
-/* mirror_run.c */
-/* Sends a request through this node's haven-mirror to `node`, an index into config.node, and calls `on_row` for each row of the reply.
- * Takes over the reference to `request`, and adds the path to it. `silence` limits the wait for each row; 0 means no limit. False:
- * `run->error` has the reason, which has not been printed. */
+/* --- mirror_run.c --- */
+/* Sends a request through this node's haven-mirror to `node`, an index into `config->node`, and calls
+ * `on_row` for each row of the reply. Adds the path to `request`, and consumes the reference. `silence` is
+ * the timeout for each row; 0 means no timeout. On failure, returns false and stores the reason in
+ * `run->error` without printing it. */
 bool mirror_request(struct mirror_run *run, int node, json_t *request, span silence, mirror_row_fn *on_row,
                     void *user);
 /* Prints `run->error` as the failure of `node`, and sets the exit status. */
 void mirror_report_error(struct mirror_run *run, int node);
-/* Sends `request` to every node of the group, and takes over its reference. Prints the rows, each with the member "node", sorted by
- * path: as JSON with --json, otherwise with `print`. `none` is the message for an empty result. */
+/* Sends `request` to every node of the group, and consumes the reference. Prints the rows, each with the
+ * member "node", sorted by path: as JSON with --json, otherwise with `print`. `none` is the message for an
+ * empty result. */
 void mirror_print_rows(struct mirror_run *run, json_t *request,
                        void (*print)(const struct mirror_run *run, const json_t *row), const char *none);
 /* Prints a row as one line of JSON, with the members "mirror" and "changed", and with an absolute "path". */
@@ -41,7 +43,7 @@ void mirror_print_json(const struct mirror_run *run, const json_t *row);
 /* Prints the absolute path of a row. */
 void mirror_print_path(const struct mirror_run *run, const json_t *row);
 
-/* The operations. */
+/* The operations, one for each subcommand. Each leaves its exit status in `run->status`. */
 void mirror_list(struct mirror_run *run);
 void mirror_verify(struct mirror_run *run);
 void mirror_wait_for_replicas(struct mirror_run *run);

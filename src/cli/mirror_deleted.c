@@ -1,4 +1,5 @@
-/* `haven mirror deleted` and `haven mirror restore`. */
+/* `haven mirror deleted` and `haven mirror restore`: list and restore the deleted files that the nodes of a
+ * mirror still keep. */
 #include "cli/mirror.h"
 
 #include "base/ip.h"
@@ -51,7 +52,7 @@ static json_t *list_nodes(const struct mirror_run *run)
         return nodes;
 }
 
-/* The rows are printed afterward, so that a pager cannot hold up the primary. */
+/* Collects a row for printing later, so that a slow reader such as a pager cannot block the primary. */
 static void add_row(struct mirror_run *run, const json_t *row, void *user)
 {
         json_array_append_new(user, json_deep_copy(row));

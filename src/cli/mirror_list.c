@@ -1,4 +1,4 @@
-/* `haven mirror list`: the files that are pending, failed or skipped on any node. */
+/* `haven mirror list`: lists the files that are pending, failed or skipped on any node. */
 #include "cli/mirror.h"
 
 #include "base/text.h"

@@ -56,7 +56,8 @@ static void add_target(const struct mirror_run *run, int node, json_t *request)
         request_set_name(request, "path", run->path);
 }
 
-/* NULL: `run->error` has the reason. */
+/* Waits for the next message, and returns it as a new reference. On failure, returns NULL and stores the
+ * reason in `run->error`. */
 static json_t *receive_message(struct mirror_run *run, int fd, span silence)
 {
         static char text[REQUEST_MESSAGE];
@@ -141,7 +142,7 @@ static int compare_rows(const void *a, const void *b)
         return order ? order : strcmp(cli_text(x, "node"), cli_text(y, "node"));
 }
 
-/* Takes over the reference to `rows`. */
+/* Returns the rows sorted by path and node. Consumes `rows`. */
 static json_t *sort_rows(json_t *rows)
 {
         size_t count = json_array_size(rows);

@@ -8,7 +8,7 @@
 #define SILENCE_LIMIT span_s(300)
 
 struct outcome {
-        char node[64]; /* that has answered */
+        char node[64]; /* the node that answered the last request */
         bool unrepaired;
 };
 
@@ -83,7 +83,7 @@ static bool verify_node(struct mirror_run *run, int node, struct outcome *o)
         return mirror_request(run, node, request, SILENCE_LIMIT, on_row, o);
 }
 
-/* The primary comes first, because the replicas are repaired from its files. */
+/* Verifies all nodes. The primary comes first, because the replicas are repaired from its files. */
 void mirror_verify(struct mirror_run *run)
 {
         struct outcome o = {0};

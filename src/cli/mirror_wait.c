@@ -2,7 +2,8 @@
 #include "cli/mirror.h"
 
 #define DEFAULT_TIMEOUT span_s(300)
-#define MARGIN          span_s(15) /* for reaching the primary, which enforces the timeout */
+/* Extra time for reaching the primary, which enforces the timeout itself. */
+#define MARGIN span_s(15)
 
 static void print_replica(struct mirror_run *run, const json_t *row, void *user)
 {

@@ -1,66 +1,85 @@
-/* offline.h - what commands share that need no daemon but the configuration. */
+/* Declarations for the `haven` commands that work from the configuration file and do not require a running
+ * havend. Unless a function says otherwise, `self` is this machine's index into `c->node`, or -1 if the
+ * machine is not a node. */
 #pragma once
 
 #include "cli/cli.h"
 #include "config/config.h"
 
-/* What is read where no FILE is given: HAVEN_CONFIG, or this machine's own. */
+/* Returns the default configuration file: $HAVEN_CONFIG if it is set, and otherwise CLI_CONFIG. */
 const char *offline_config_path(void);
-/* Loads the file that is the first word, or that one. NULL: its mistakes are on stderr. */
+/* Loads the file that the first argument names, or the default file. The caller frees the result with
+ * config_free(). If the file has errors, prints them on stderr and returns NULL. */
 struct config *offline_config(const struct arguments *a);
-/* `path`: NULL for that one, "-" for standard input. */
+/* Like offline_config(), but loads `path`. NULL selects the default file, and "-" selects standard input. */
 struct config *offline_config_at(const char *path);
 
-/* command_check.c: how data gets away from a node that says nothing any more, as the end of a sentence. `ret_by_hand`: not before
- * a person says so. */
+/* Returns a phrase that says when a group with exclusive data fails over from an unreachable node. Sets
+ * *ret_by_hand if that requires `haven confirm-off`. Defined in command_check.c. */
 const char *offline_what_frees(const struct config *c, const struct config_group *g, bool *ret_by_hand);
 
-/* check_director.c: the files of ldirectord that directors follow; what is wrong with them is on stderr.
- * False: something is; havend would go on without them. */
+/* Validates the ldirectord files that directors use, and prints problems on stderr. Returns false if a file
+ * has an error; havend would run without that file. Defined in check_director.c. */
 bool check_director_files(const struct config *c);
+/* Prints whether established connections survive a failover, for each director of the group. */
 void check_print_directors(const struct config_group *g);
-/* check_filesystems.c: which guard each file system has, and what its disk could do. */
+/* Prints how each file system of the group is protected, and what its disk supports. Defined in
+ * check_filesystems.c. */
 void check_print_filesystems(const struct config_group *g);
 
-/* check_files.c: the key and the secrets that the configuration names, as far as we may read them; what is
- * wrong is on stderr. `installed`: it is this machine's own, so the key must be there. False: havend would
- * not start, or not do what it is asked to. */
+/* Checks the key, the secrets and the other files that the configuration names, as far as this user may read
+ * them. Prints problems on stderr. `installed` means that `c` is this machine's own configuration, so the key
+ * must exist. Returns false if havend would not start, or would not work as configured. Defined in
+ * check_files.c. */
 bool check_files(const struct config *c, bool installed);
-/* check_running.c: what this machine has now beside what the file gives it; on stdout. False: they differ. */
+/* Compares the current state of this machine with the configuration, and prints the result on stdout. Returns
+ * false if they differ. Defined in check_running.c. */
 bool check_running(const struct arguments *a, const struct config *c);
-/* check_director.c: whether this machine lets packets through to the servers of its directors; on stderr. `self`: as below. */
+/* Warns on stderr if IP forwarding is off although a director needs it. Defined in check_director.c. */
 void check_forwarding(const struct config *c, int self);
-/* check_ping.c: ping targets that do not answer; on stderr. Sends packets only if this machine is the node `self`. */
+/* Warns on stderr about ping targets that do not answer. Sends packets only if this machine has an address of
+ * the node `self`. Defined in check_ping.c. */
 void check_ping_targets(const struct config *c, int self);
-/* check_services.c: units that this machine has not, or that run nothing; on stderr. `self`: its node; -1: none. */
+/* Warns on stderr about systemd units that are missing or masked, or that only start other units. Defined in
+ * check_services.c. */
 void check_services(const struct config *c, int self);
-/* check_databases.c: who else would start them here, and what is missing; on stderr. */
+/* Warns on stderr about missing prerequisites of databases, and about systemd units that would also start
+ * them. Defined in check_databases.c. */
 void check_databases(const struct config *c);
-/* check_handover.c: the settings that haven overrides in the group's database server, and incompatible ones; on stderr. */
+/* Prints on stderr the settings of the group's database server that haven overrides, and those that are
+ * incompatible. Defined in check_handover.c. */
 void check_handover(const struct config *c, const struct config_group *g, int self);
-/* check_postgresql.c: the UNLOGGED tables of the server, if it is running; on stderr. */
+/* Warns on stderr about the UNLOGGED tables of the server, if it is running. Defined in
+ * check_postgresql.c. */
 void check_postgresql(const struct config_resource *r);
 
-/* check_trees.c: what in a mirrored directory is not mirrored; on stderr. */
+/* Warns on stderr about content of a mirrored directory that is not replicated like ordinary files. Defined
+ * in check_trees.c. */
 void check_tree(const struct config_resource *mirror);
 
-/* files_receiver.c: the file that a server needs to have mirrored files without being a node. */
+/* Prints the configuration file for a server that receives mirrored files without being a node. Defined in
+ * files_receiver.c. */
 enum cli_status files_print_receiver(const struct config *c, const char *receiver);
-/* files_snapshots.c: what is kept aside of a drbd resource; `all`: NULL for text. */
+/* Lists the LVM snapshots that haven has kept for a drbd resource. Appends the list to the JSON array `all`,
+ * or prints text if `all` is NULL. Defined in files_snapshots.c. */
 enum cli_status files_show_snapshots(const struct config_group *g, const struct config_resource *r,
                                      json_t *all);
 
-/* What an arbiter's disk must be able to: a record written and all of them read, each time. */
+/* The latency that an arbiter disk must achieve. One operation consists of writing one record and reading all
+ * records. */
 struct disk_needs {
-        span dead;  /* of the disk */
-        span first; /* when a vote begins to be missing: in what is left of the lease of the nodes */
-        span each;  /* while it is missing: a renewal that has just missed its turn, and the next one */
+        span dead; /* the failure timeout that applies when the disk's vote is needed */
+        /* The limit for the first operation after a node failure: the remainder of the cluster lease. */
+        span first;
+        /* The limit for each later operation. A renewal that has just missed its slot and the next renewal
+         * must both fit into the lease. */
+        span each;
 };
 struct disk_needs offline_disk_needs(const struct config *c);
-/* haven disk clear and measure */
+/* Implement `haven disk clear` and `haven disk measure`. */
 enum cli_status disk_clear(const struct arguments *a, const char *path);
 enum cli_status disk_measure(const struct arguments *a, const char *path);
 
-/* The node named with -n, or that of this machine's name, as havend takes it. `c`: NULL if there is none yet.
- * False: it has said what is wrong. */
+/* Determines this node's name as havend does: from the option -n, or else from the host name. `c` is NULL if
+ * there is no configuration yet. On failure, prints the reason and returns false. */
 bool offline_node(const struct arguments *a, const struct config *c, char node[NAME_SIZE]);

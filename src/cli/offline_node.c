@@ -1,3 +1,4 @@
+/* Determines the local node's name for the `haven` commands that do not ask havend. */
 #include "cli/offline.h"
 
 #include "base/text.h"

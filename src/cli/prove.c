@@ -1,15 +1,19 @@
+/* Simulates node failures by running the cluster's placement code (cluster/placement.h) on a model of the
+ * cluster. */
 #include "cli/prove.h"
 
 #include "cluster/maintenance.h"
 
 #include <string.h>
 
-#define TURNS_MAX 64 /* of placing, until nothing moves: each move may open room for another */
+/* Maximum number of placement rounds. Placement is repeated until nothing moves, because each move can free
+ * capacity for another. */
+#define TURNS_MAX 64
 
 struct play {
         const struct cluster_settings *settings;
         struct document document;
-        uint64_t failed; /* bit i: node i */
+        uint64_t failed; /* bit i: node i has failed */
         uint64_t runs[CLUSTER_GROUPS_MAX];
 };
 
@@ -58,7 +62,7 @@ static bool carry_out(struct play *p, const struct placement *to)
         return moved;
 }
 
-/* Whether those that are left, and the arbiter, are a majority. */
+/* Returns true if the remaining nodes and the arbiter form a majority. */
 static bool has_quorum(const struct play *p)
 {
         unsigned votes = p->settings->node_count, left = votes - (unsigned)__builtin_popcountll(p->failed);
@@ -67,7 +71,9 @@ static bool has_quorum(const struct play *p)
         return left > 0 && left + arbiter >= (votes + arbiter) / 2 + 1;
 }
 
-/* Running instances stay, and missing ones start in the order of the list. With a limit, starting one requires a quorum. */
+/* Returns the nodes that run an `everywhere` group, as a bit mask. Running instances stay, and missing ones
+ * start in the order of the group's node list. If the number of instances is limited, starting one requires
+ * quorum. */
 static uint64_t instances_of(const struct play *p, uint8_t g, bool quorum)
 {
         const struct cluster_group *group = &p->settings->group[g];
@@ -79,7 +85,8 @@ static uint64_t instances_of(const struct play *p, uint8_t g, bool quorum)
         return nodes;
 }
 
-/* If a group runs nowhere, the groups that come after it cannot start, and those that restart with it stop. */
+/* Determines which groups actually run. If a group runs nowhere, the groups that depend on it with `after`
+ * cannot start, and those with `restart-with` stop. */
 static void find_running(struct play *p, struct prove_case *c)
 {
         const struct cluster_settings *s = p->settings;
@@ -109,7 +116,7 @@ static void settle(struct play *p, struct prove_case *c)
         c->quorum = has_quorum(p);
         ask(p, &q);
         placement_compute(&q, c->group);
-        /* the reason is that of the move, not that it then stays */
+        /* Keep the reason for a group's move, instead of a later round's reason for leaving it in place. */
         bool moved = carry_out(p, c->group);
         for (int i = 0; moved && i < TURNS_MAX; i++) {
                 placement_compute(&q, turn);

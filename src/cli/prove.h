@@ -1,5 +1,6 @@
-/* prove.h - where all groups go when nodes fail: the very placement that havend uses, played over every
- * failure of one node and of two, one after the other. No daemon, no clock, no network. */
+/* Simulates where all groups run when nodes fail, for `haven prove` and `haven apply`. The simulation applies
+ * havend's own placement code to every failure of one node, and of two nodes in sequence. It uses no daemon,
+ * clock or network. */
 #pragma once
 
 #include "cluster/placement.h"
@@ -7,22 +8,24 @@
 #define PROVE_FAILURES 2
 
 struct prove_case {
-        uint8_t failed[PROVE_FAILURES]; /* nodes, in the order of failing */
+        uint8_t failed[PROVE_FAILURES]; /* the failed nodes, in the order of their failure */
         uint8_t failed_count;
-        bool quorum; /* whether the others may decide; without, nothing runs */
-        bool either; /* of two: it ends the same in whichever order they fail */
+        /* Whether the remaining nodes have quorum. Without quorum, only `everywhere` groups keep running. */
+        bool quorum;
+        bool either; /* for two failures: both orders lead to the same result */
         struct placement group[CLUSTER_GROUPS_MAX];
         uint64_t runs[CLUSTER_GROUPS_MAX]; /* bit i: the group runs on node i */
-        uint32_t load[CLUSTER_NODES_MAX];  /* of each node's capacity */
+        uint32_t load[CLUSTER_NODES_MAX];  /* the part of each node's capacity that is in use */
 };
 
 typedef void prove_fn(void *user, const struct prove_case *c);
 
-/* Tells all well first, then each node's failure, then each pair. A pair that ends the same in both orders is
- * told once. `settings`: nodes and groups, and the arbiter, which is taken to vote. */
+/* Calls `on_case` for the case without failures, then for the failure of each node, and then for each pair of
+ * nodes. A pair with the same result in both orders is reported once. `settings` supplies the nodes, the
+ * groups and the arbiter, which is assumed to vote. */
 void prove(const struct cluster_settings *settings, prove_fn *on_case, void *user);
 
-/* Whether the setting `initial-state` keeps the group from starting. */
+/* Returns true if the setting `initial-state` keeps the group from starting. */
 bool prove_idle(const struct prove_case *c, uint8_t group);
-/* Whether the group runs nowhere that should run. */
+/* Returns true if the group should run but runs on no node. Always false for an `everywhere` group. */
 bool prove_lost(const struct prove_case *c, const struct cluster_settings *settings, uint8_t group);

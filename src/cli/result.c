@@ -1,3 +1,4 @@
+/* Captures the output of a `haven` command in memory files, and wraps it in a JSON object for --json. */
 #include "cli/result.h"
 
 #include "api/view_json.h"
@@ -11,12 +12,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* The descriptors are redirected, so that the output of child processes is collected too. */
+/* One captured stream. The descriptor itself is redirected, so that the output of child processes is captured
+ * too. */
 struct capture {
         int original, memory;
 };
 
-static json_t *result; /* NULL: not open */
+static json_t *result; /* NULL while no result is open */
 static struct capture out, err;
 
 static bool capture_open(struct capture *c, int fd)
@@ -116,7 +118,8 @@ static json_t *split_lines(char *text)
         return lines;
 }
 
-/* A command that has not called cli_fail() has explained its failure on standard error. */
+/* Sets the members "error" and "code". If the command has not called cli_fail(), the first line of its
+ * standard error serves as the error. */
 static void describe_failure(enum cli_status status, const json_t *messages)
 {
         const char *first = json_string_value(json_array_get(messages, 0));

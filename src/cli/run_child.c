@@ -1,3 +1,4 @@
+/* Starts, signals and reaps the command of `haven run` and `haven lock`. */
 #include "cli/run.h"
 
 #include "cli/result.h"
@@ -24,7 +25,7 @@ static void set_environment(const char *group, const struct haven_role *role)
         else
                 setenv("HAVEN_GROUP", group, 1);
         snprintf(text, sizeof(text), "%u.%u", (unsigned)(role->token >> 32), (unsigned)role->token);
-        setenv("HAVEN_EPOCH", text, 1); /* as processes of a group find it */
+        setenv("HAVEN_EPOCH", text, 1); /* the same format as for the processes of a group */
         snprintf(text, sizeof(text), "%llu", (unsigned long long)role->token);
         setenv("HAVEN_TOKEN", text, 1);
 }
@@ -37,7 +38,9 @@ static bool is_still_held(const struct run *r)
         return now.state != HAVEN_AWAY && now.token == r->role.token;
 }
 
-/* In the new process. Ownership is checked after the move: from then on, havend kills the process in time. */
+/* Enters the cgroup, and returns true if the command may start. Runs in the child process. Ownership of the
+ * group or lock is checked after entering the cgroup, because only from then on can havend kill the process
+ * in time. */
 static bool may_start(const struct run *r, const char *directory)
 {
         const char *program = r->child.argv[0];
@@ -78,7 +81,7 @@ static bool switch_user(const struct passwd *user)
         return false;
 }
 
-/* Has this process killed when the client dies. Changing the user cancels this request. */
+/* Arranges for this process to be killed when the client dies. Changing the user cancels this request. */
 static void die_with(pid_t parent)
 {
         prctl(PR_SET_PDEATHSIG, SIGKILL);
@@ -104,7 +107,8 @@ static void __attribute__((noreturn)) become(const struct run *r, const char *di
         _exit(error == ENOENT ? NOT_FOUND : CANNOT_RUN);
 }
 
-/* Programs such as ssh and sudo prompt on the controlling terminal, even if standard input is a pipe. */
+/* Returns true if the client has a terminal. Programs such as ssh and sudo prompt on the controlling
+ * terminal, even if standard input is a pipe. */
 static bool has_terminal(void)
 {
         int fd = open("/dev/tty", O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
@@ -129,14 +133,14 @@ void run_child_start(struct run *r, const char *directory)
         if (c->pid == -1)
                 cli_fail("cannot run %s: %s", c->argv[0], strerror(errno));
         else if (!c->shares_terminal)
-                setpgid(c->pid, c->pid); /* whichever of us is first */
+                setpgid(c->pid, c->pid); /* The child does the same; either process may run first. */
 }
 
 void run_child_signal(const struct run_child *c, int number)
 {
         if (c->pid <= 0)
                 return;
-        if (number == SIGTERM) /* first, while the parents are still alive */
+        if (number == SIGTERM) /* Signal the descendants first, while their parents are still alive. */
                 run_tree_signal(c, number);
         kill(c->shares_terminal ? c->pid : -c->pid, number);
 }
@@ -149,7 +153,8 @@ void run_child_kill(struct run_child *c)
         run_tree_signal(c, SIGKILL);
 }
 
-/* The process stays a zombie until run_child_finish(), so that its process group ID is not reused. */
+/* Does not reap the process. It stays a zombie until run_child_finish(), so that its process group ID is not
+ * reused. */
 bool run_child_has_exited(const struct run_child *c)
 {
         siginfo_t info = {0};

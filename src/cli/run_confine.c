@@ -33,7 +33,7 @@ static bool write_to(const char *cgroup, const char *file, const char *text)
         return done;
 }
 
-/* Reads a member of struct page that libhaven does not offer. */
+/* Reads a member of the status file (`struct page`) that libhaven does not expose. */
 static bool read_page(const char *directory, void *member, size_t size, off_t offset)
 {
         char path[600];
@@ -70,12 +70,13 @@ void run_confine_prepare(struct run_child *c, const char *directory, const char 
         }
         size_t used = strlen(c->cgroup);
         snprintf(c->cgroup + used, sizeof(c->cgroup) - used, "/%d", (int)getpid());
-        rmdir(c->cgroup); /* left by an earlier process with this pid */
+        rmdir(c->cgroup); /* An earlier process with this PID may have left the cgroup behind. */
         if (mkdir(c->cgroup, 0755) == -1)
                 c->cgroup[0] = '\0';
 }
 
-/* havend identifies the process by the connection. NULL: no answer, or havend has too many clients. */
+/* Asks havend to move this process into a cgroup; havend identifies the process by its connection. Returns
+ * the response, or NULL if there is none or havend has too many clients. */
 static json_t *request_cgroup(const char *socket, const char *name)
 {
         struct connection c;
@@ -114,7 +115,7 @@ enum run_confined run_confine_self(const struct run_child *c, const char *direct
         }
         bool confined = json_is_true(json_object_get(answer, "ok"));
         const char *error = json_string_value(json_object_get(answer, "error"));
-        /* only a havend that knows the request repeats it */
+        /* Only a havend that supports this request echoes the member "confine". */
         text_copy(
                 why, size,
                 error && json_object_get(answer, "confine")
@@ -137,12 +138,12 @@ void run_confine_clear(struct run_child *c)
 
         if (!c->cgroup[0])
                 run_tree_kill(c);
-        /* killed processes take a moment to leave the cgroup */
+        /* Killed processes take a moment to leave the cgroup. */
         for (int i = 0; c->cgroup[0] && rmdir(c->cgroup) == -1 && errno == EBUSY && i < 1000; i++)
                 nanosleep(&moment, NULL);
         if (c->cgroup[0]) {
                 *strrchr(c->cgroup, '/') = '\0';
-                rmdir(c->cgroup); /* fails while other commands use it */
+                rmdir(c->cgroup); /* This fails, harmlessly, while other commands use the parent cgroup. */
                 c->cgroup[0] = '\0';
         }
 }

@@ -1,6 +1,7 @@
-/* The processes that descend from the command of `haven run` or `haven lock`.
+/* Finds, signals and reaps the processes that descend from the command of `haven run` or `haven lock`.
  *
- * The client is a subreaper, so every descendant stays below it, and the exit of the last one raises SIGCHLD here. */
+ * The client is a subreaper, so every descendant stays below it, and the exit of the last one raises SIGCHLD
+ * in the client. */
 #include "cli/run.h"
 
 #include "base/text.h"
@@ -57,7 +58,8 @@ static void list_children(const struct run_child *c, pid_t parent, struct pids *
                 closedir(threads);
 }
 
-/* A shell can have started children before it executed this program, as in `haven lock ... > >(logger)`. */
+/* Also records the existing children, which do not belong to the command. A shell can have started children
+ * before it executed this program, as in `haven lock ... > >(logger)`. */
 void run_tree_prepare(struct run_child *c)
 {
         struct pids children = {0};
@@ -86,7 +88,7 @@ bool run_tree_reap(const struct run_child *c)
 {
         bool running, reaped;
 
-        do { /* a process that exits leaves its children to this one */
+        do { /* Repeat, because the children of an exited process become children of this one. */
                 struct pids orphans = {0};
                 running = reaped = false;
                 list_children(c, getpid(), &orphans);
@@ -104,7 +106,7 @@ bool run_tree_reap(const struct run_child *c)
 
 void run_tree_kill(const struct run_child *c)
 {
-        for (bool killed = true; killed;) { /* one generation in each round */
+        for (bool killed = true; killed;) { /* Each round kills one generation of processes. */
                 struct pids orphans = {0};
                 killed = false;
                 list_children(c, getpid(), &orphans);

@@ -1,3 +1,5 @@
+/* The supervision loop of `haven run` and `haven lock`: forwards signals to the command, and terminates it
+ * when this node loses the group or lock. */
 #include "cli/run.h"
 
 #include "base/text.h"
@@ -81,7 +83,8 @@ static void see_to_it(struct run *r)
                 run_child_kill(&r->child);
 }
 
-/* The lease can end during the grace period. */
+/* Returns the time of the next check. The cluster lease can expire during the grace period, so its expiry is
+ * always a deadline. */
 static instant next_look(const struct run *r)
 {
         instant due = instant_min(r->kill_at, (instant){r->role.until_us});
@@ -89,7 +92,8 @@ static instant next_look(const struct run *r)
         return instant_before(instant_now(), r->grace_end) ? instant_min(due, r->grace_end) : due;
 }
 
-/* A shell exits at once on SIGTERM, while the worker that it has started needs the grace period. */
+/* Returns true if there is nothing more to wait for. Orphans are given the rest of the grace period, because
+ * a shell exits at once on SIGTERM, while the worker that it has started may need that time. */
 static bool is_finished(const struct run *r)
 {
         bool exited = run_child_has_exited(&r->child), has_orphans = run_tree_reap(&r->child);
@@ -129,8 +133,9 @@ static bool is_ignored(int number)
         return sigaction(number, NULL, &action) == 0 && action.sa_handler == SIG_IGN;
 }
 
-/* A signal that the caller ignores, as nohup does, stays ignored. The exceptions are SIGCHLD, which delivers the exit
- * status, and SIGTERM, which asks the command to stop. */
+/* Blocks the signals that the client handles, and returns a signalfd for them. A signal that the caller
+ * ignores, as nohup does, stays ignored. The exceptions are SIGCHLD, which delivers the exit status, and
+ * SIGTERM, which asks the command to stop. */
 static int open_signals(sigset_t *ret_before)
 {
         static const int taken[] = {SIGCHLD, SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2};
