@@ -1,6 +1,6 @@
-/* The order of groups: who starts after whom, and stops before it. It delays; it never starts or stops
- * anything by itself. What counts of a group is its exclusive part: warm services may run before and after
- * it. */
+/* Start and stop order of groups (setting `after`): a dependent group starts after the groups that it depends
+ * on, and stops before them. The order only delays starts and stops, and never causes one. It applies to the
+ * exclusive part of a group; warm services may run earlier and later. */
 #include "cluster/brain.h"
 #include "cluster/policies.h"
 

@@ -5,6 +5,8 @@
 #include <stdio.h>
 #include <string.h>
 
+/* Appends formatted text to the string in `text`, a buffer of `size` bytes. Text that does not fit is cut
+ * off. */
 static inline void append(char *text, size_t size, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
 static inline void append(char *text, size_t size, const char *format, ...)

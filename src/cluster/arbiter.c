@@ -1,21 +1,22 @@
-/* The arbiter: a vote that stands in where nodes are even in number.
+/* Decides when the arbiter (the quorum tiebreaker of a cluster with an even number of nodes) is needed, and
+ * handles weak arbiters.
  *
- * It is asked only while a voter is missing, and for `dead` after it came back (rule 20), so that losing the
- * arbiter alone changes nothing. A weak one (ping, none) never outvotes a node that can be heard: it counts
- * only where just half of the nodes are left and all others are silent. A strong one is a voter of its own:
- * arbiter_strong.c. */
+ * The arbiter's vote is requested only while a voter is missing, and for `dead` after that voter has returned
+ * (rule 20). A failure of the arbiter alone therefore has no effect. A weak arbiter (ping, none) never
+ * outvotes a node whose heartbeats arrive: its vote counts only if exactly half of the nodes remain and all
+ * others are silent. A strong arbiter is a voter in its own right; see arbiter_strong.c. */
 #include "cluster/brain.h"
 
-/* Silence counts only while we listen: a node that stood still has heard nobody, and nobody is dead for it.
- */
+/* Returns whether the node has been silent for at least `silence`. Time during which this node was paused
+ * does not count, because it could not have received heartbeats then. */
 static bool silent_for(const struct cluster *c, uint8_t node, span silence)
 {
         const struct peer *p = &c->peer[node];
 
-        /* one of another membership is heard, so not silent: two files that differ must not make two owners
-         */
+        /* A peer with a different membership does not count as silent while its messages arrive. Otherwise
+         * two different configuration files could lead to two owners. */
         if (p->heard.us && (p->is.invalid_voter || p->is.left))
-                return true; /* it has no vote that could be missed */
+                return true; /* The peer has no vote, so the arbiter cannot outvote it. */
         return span_between(p->silent_from, c->now).us >= silence.us;
 }
 
@@ -31,23 +32,23 @@ bool arbiter_stands_in(const struct cluster *c, uint64_t set, span silence, bool
                         present++;
         if (present * 2 > size)
                 return false;
-        /* a node that starts alone waits for the others: its network may be the one that is late */
+        /* A node that starts alone waits for the others, because its own network may be slow to come up. */
         return c->ever_heard || !c->first_core ||
                instant_reached(c->now, instant_add(c->started, c->settings->start_wait));
 }
 
-/* A voter is missing when the nodes alone would let the leader's lease run down, or a campaign or a commit
- * fail. */
+/* Returns whether a voter is missing, so that the nodes alone cannot renew the leader's lease, win an
+ * election or commit a version. */
 static bool arbiter_needed(const struct cluster *c)
 {
         const struct timing *t = &c->timing;
-        /* A candidate campaigns because its leader is silent so long: waiting longer would let the leases of
-         * owners end. */
+        /* A candidate's leader has already been silent for the election timeout. If the candidate waited
+         * longer, the leases of the owners would expire. */
         span silence = c->role == ROLE_CANDIDATE ? t->election : t->arbiter_after;
         uint64_t present = 1ULL << c->settings->self;
 
-        /* a strong one prefers a leader that it has just renewed: let ours come before the other's campaign
-         */
+        /* A strong arbiter favors a leader whose lease it has just renewed. The leader therefore asks early,
+         * so that its renewal arrives before another node's vote request. */
         if (arbiter_is_strong(c) && c->role == ROLE_LEADER)
                 silence = span_min(span_us(t->heartbeat.us * 3 / 2),
                                    span_add(t->heartbeat, span_us(t->again.us * 3 / 2)));
@@ -77,8 +78,9 @@ void arbiter_watch(struct cluster *c)
         c->todo->question.ask = ARBITER_RENEW;
 }
 
-/* What a weak vote vouches for is only that nobody was heard while we listened: a node may have led, by its
- * own weak vote, up to the moment from which on it is silent. */
+/* Returns the age of a weak arbiter's vote (rule 1). Such a vote shows only that no heartbeats arrived while
+ * this node was listening. Another node may have been the leader, with a weak vote of its own, until the
+ * moment at which it fell silent. */
 static span weak_age(const struct cluster *c)
 {
         span age = SPAN_FOREVER;

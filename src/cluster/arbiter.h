@@ -1,38 +1,52 @@
-/* arbiter.h - what a strong arbiter (witness, disk, etcd, fence) is asked, and what its answers promise.
+/* The interface between the cluster state machine and a strong arbiter (witness, disk, etcd or fence).
  *
- * To the brain a strong arbiter is one more voter that never leads: it votes, a leader's lease may rest on
- * it, and it keeps the document, as a node does (rules.md rules 1, 4, 6, 7, 20-24). The brain asks by
- * todo.question; the edge carries the question to the arbiter and brings the answer back as
- * CLUSTER_EV_ARBITER. No answer has to come: the question is asked anew each heartbeat while it stands.
+ * To the state machine, a strong arbiter is one more voter that never becomes the leader. Like a node, it
+ * votes in elections, supports the leader's lease and stores the replicated state (docs/rules.md, rules 1, 4,
+ * 6, 7 and 20 to 24). The state machine puts a request into todo.question. haven-core delivers the request to
+ * the arbiter, and returns the reply as CLUSTER_EV_ARBITER. A reply may be lost, because the state machine
+ * repeats the request for as long as it needs a reply.
  *
- * What an arbiter must do, in whatever way it can; `known` is the highest term it has ever been shown in a
- * VOTE that it granted or a RENEW that it answered yes:
+ * Every arbiter must implement the requests as follows. `known` is the highest term of any VOTE or RENEW that
+ * the arbiter has granted.
  *
- * WATCH: promises nothing. In peace every node asks so once in a while, to see that the arbiter is there.
+ * WATCH promises nothing. In normal operation, every node sends it periodically to check that the arbiter is
+ * reachable.
  *
- * PREVOTE: promises nothing, changes nothing. Yes if it would vote for the asker in `term`.
+ * PREVOTE promises nothing and changes nothing. The reply is yes if the arbiter would vote for the requester
+ * in `term`.
  *
- * VOTE: yes to one candidate of a term only, for ever: it stands where a restart finds it before the answer
- * leaves. To the same candidate again yes (its answer was lost). No, if `known` is higher; if `term` is not
- * higher than `known` and the vote of it is another's; if the arbiter renewed another node's lease less than
- * `election` ago (the leader is near; on its own clock, or as the asker has seen it by its own); if it keeps
- * a newer document than `newest`. `age` is the time since it last renewed anybody's lease or started, no
- * more, by any clock: of an arbiter without a clock, how long the asker itself has watched it unchanged. A
- * promise lasts `dead`, or as long as the `promise` that stood in the question it was made for; who was shown
- * a longer one says with `left` how much of it there is still.
+ * VOTE is granted to only one candidate per term, and the vote is stored persistently before the reply is
+ * sent. A repeated request from that candidate is granted again, because the first reply may have been lost.
+ * The arbiter refuses its vote in these cases:
+ *  - `known` is higher than `term`.
+ *  - `term` equals `known`, and the vote of that term went to another node.
+ *  - The arbiter renewed another node's lease less than `election` ago, so that leader is still active. The
+ *    time is measured by the arbiter's clock, or by the requester's observation of the arbiter.
+ *  - The arbiter stores a version of the replicated state that is newer than `newest`.
+ * With a vote, `age` is the time since the arbiter last renewed a lease or was started; it must never
+ * overstate that time. For an arbiter without a clock, `age` is how long the requester has seen no renewal. A
+ * renewal binds the arbiter for `dead`, or for the `promise` that its request named. If an earlier request
+ * named a longer time, `left` reports how much of that time remains.
  *
- * RENEW: yes if `known` is not higher than `term`; it then is `term`, written down before the answer leaves,
- * and the vote of that term, if not given yet, is the asker's. Where two may have been shown one term (disk), neither's is
- * renewed: `defeated`. The lease counts from `asked`, which the edge
- * reads before anything of the question leaves (before a write, before a request). With a document: a yes
- * says that it is kept, unless the arbiter has a newer one, or no room for it (etcd); `stored` says which.
+ * RENEW is granted unless `known` is higher than `term`. `known` then becomes `term`, and is stored before
+ * the reply is sent. If the vote of that term has not been cast yet, it goes to the requester. If two nodes
+ * may have claimed the same term (disk arbiter), neither lease is renewed, and the reply has `defeated` set.
+ * The lease starts at cluster_event.asked, which the caller reads before it sends or writes any part of the
+ * request. If the request carries the replicated state, a yes also means that the arbiter has stored that
+ * state, unless it has a newer version or lacks the space (etcd). `stored` names the version that the arbiter
+ * has.
  *
- * Whenever the arbiter's document is newer than the asker's `newest`, the answer brings it (rule 7).
- * An arbiter that lost what it had written down says no to all but WATCH, and `lost`. It keeps silence for
- * `dead` from its start, then a question with `without`, asked after that, gives it term, vote and document
- * anew (rule 6). So does one whose `known` or document is older than what it has told the asker before: an
- * older copy of its memory was put back. An arbiter that cannot keep documents (fence) gives the asker's
- * `newest` as `stored`, and docs/ says what that costs. */
+ * Whenever the arbiter's replicated state is newer than the requester's `newest`, the reply includes it (rule
+ * 7).
+ *
+ * An arbiter that has lost its persistent state grants no pre-vote, vote or renewal, and sets `lost` in every
+ * reply. It first waits for `dead` from its start. A request with `without` that is sent after this wait then
+ * gives it a term, a vote and the replicated state again (rule 6). The same applies if `known` or the
+ * replicated state is older than what the arbiter has reported before, which means that it was restored from
+ * an old copy.
+ *
+ * An arbiter that cannot store the replicated state (fence) returns the requester's `newest` as `stored`.
+ * docs/safety.md describes the consequences. */
 #pragma once
 
 #include "base/instant.h"
@@ -42,7 +56,7 @@
 #include <stdint.h>
 
 enum arbiter_ask {
-        ARBITER_NOTHING, /* no question */
+        ARBITER_NOTHING, /* no request */
         ARBITER_WATCH,
         ARBITER_PREVOTE,
         ARBITER_VOTE,
@@ -50,36 +64,43 @@ enum arbiter_ask {
 };
 const char *arbiter_ask_name(enum arbiter_ask ask);
 
-/* What an arbiter has told of what it has written down: that only grows. */
+/* The highest term and version that an arbiter has reported as stored. Both only increase. */
 struct arbiter_memory {
         uint32_t term;
-        struct version version; /* of its document */
+        struct version version; /* of the arbiter's replicated state */
 };
 
 struct arbiter_question {
         enum arbiter_ask ask;
-        uint32_t term; /* PREVOTE: that it would campaign in; VOTE: campaigns in; RENEW: leads; WATCH: its own
-                        */
-        struct version newest; /* of the document that the asker has on disk */
-        bool without; /* the asker leads `term` and has its lease without the arbiter: it may readmit it */
-        const struct document *document; /* to be kept, or NULL: as far as is known the arbiter has it.
-                                            With RENEW and with `without`. Valid until the next step. */
-        struct arbiter_memory told;      /* the asker, by its answers so far; 0: nothing */
-        span election, dead;             /* E and D of this cluster */
-        span promise; /* how long a lease that it renews may bind it: D, or longer if it is slow */
+        /* PREVOTE: the term in which the requester would be a candidate. VOTE: the term in which it is a
+         * candidate. RENEW: the term in which it is the leader. WATCH: its current term. */
+        uint32_t term;
+        struct version newest; /* version of the replicated state on the requester's disk */
+        /* The requester is the leader of `term` and has a lease without the arbiter's vote, so it may readmit
+         * the arbiter. */
+        bool without;
+        /* The replicated state to store, or NULL if the arbiter is believed to have it already. Sent only
+         * with RENEW or `without`. The pointer is valid until the next step. */
+        const struct document *document;
+        struct arbiter_memory told; /* what the arbiter has reported to the requester so far; 0: nothing */
+        span election, dead;        /* the cluster's election timeout (E) and failure timeout (D) */
+        span promise; /* how long a renewal binds the arbiter: D, or longer for a slow arbiter */
 };
 
 struct arbiter_answer {
-        enum arbiter_ask ask; /* of the question, */
-        uint32_t term;        /* and its term */
+        enum arbiter_ask ask; /* type of the request */
+        uint32_t term;        /* term of the request */
         bool yes;
-        bool lost;  /* it has no state and waits to be readmitted, */
-        bool older; /* for it was older than what it had told */
-        bool defeated; /* RENEW, no: nor ever in this term, for another's vote stands against it; in a higher one */
-        uint32_t known; /* highest term it knows; 0: none */
-        span age;       /* VOTE, yes */
-        span left; /* VOTE, yes: what it promised may last so long still, where that is more than D - age */
-        struct version stored; /* document that it keeps */
-        const struct document
-                *document; /* it, where newer than the asker's; else NULL. Copied by the step. */
+        bool lost;  /* the arbiter has no state and waits to be readmitted */
+        bool older; /* it discarded its state, which was older than what it had reported */
+        /* RENEW was refused because a vote for another node conflicts with it. No renewal can succeed in this
+         * term, so the leader needs a higher one. */
+        bool defeated;
+        uint32_t known; /* highest term that the arbiter knows; 0: none */
+        span age;       /* granted VOTE: time since the arbiter last renewed a lease or was started */
+        span left;      /* granted VOTE: how long earlier renewals may still last, if longer than D - `age` */
+        struct version stored; /* version of the replicated state that the arbiter stores */
+        /* The arbiter's replicated state if it is newer than the requester's, otherwise NULL. cluster_step()
+         * copies it. */
+        const struct document *document;
 };

@@ -1,8 +1,9 @@
+/* The fence arbiter: decides when to power off the peer, and when its vote passes to this node. */
 #include "cluster/arbiter_fence.h"
 
 #include "cluster/fence_limit.h"
 
-#define TRIES_MAX    3 /* by itself, within TRIES_WINDOW: what does not help is not repeated for ever */
+#define TRIES_MAX    3 /* automatic attempts per TRIES_WINDOW, so that futile fencing ends */
 #define TRIES_WINDOW span_s(600)
 #define RETRY_AFTER  span_s(10)
 
@@ -25,7 +26,7 @@ static bool within_limit(struct arbiter_fence *f, instant now)
         return f->tries < TRIES_MAX;
 }
 
-/* Whether its power is to be cut now; if not, why not. */
+/* Returns whether the peer must be powered off now. If not, *ret_why gives the reason. */
 static bool wanted(struct arbiter_fence *f, const struct cluster_sight *other, instant now,
                    const char **ret_why)
 {
@@ -70,7 +71,8 @@ bool arbiter_fence_ask(struct arbiter_fence *f, const struct arbiter_question *q
                 f->running = true;
                 *ret_text = "is being powered off";
         }
-        /* who lives and votes decides itself what it has: only in place of another is it said to be stored */
+        /* A peer that is running and can vote stores the replicated state itself. The arbiter reports a
+         * version as stored only while it stands in for the peer. */
         bool absent = off || other->voteless;
         *ret_answer = (struct arbiter_answer){.ask = q->ask,
                                               .term = q->term,

@@ -1,16 +1,21 @@
-/* arbiter_fence.h - the fence arbiter of a pair: the vote of a node that was powered off for certain
- * (rules.md rule 23).
+/* The fence arbiter of a two-node cluster: a node gets the vote of its peer while the peer is confirmed to be
+ * powered off (docs/rules.md, rule 23).
  *
- * Pure, as all of src/cluster; the edge keeps one per node beside the brain and answers its questions by it.
- * It says yes only while the other node is off: from the start of the status query that said so until
- * anything of it is heard again. So never do both get its vote. It need not be renewed by further queries, as
- * a vote among more nodes would: a node that was switched on and is not heard cannot lead without powering us
- * off first. It keeps no documents: who comes back alone goes on from what it has, which may be older than
- * what the other did meanwhile; nothing runs twice by that, since the other is off.
+ * Like all of src/cluster, this code has no side effects. haven-core keeps one instance next to the state
+ * machine, and uses it to answer the state machine's arbiter requests. The vote is granted from the start of
+ * the status query that reported the peer as off until any packet from the peer arrives. Both nodes can
+ * therefore never have the vote at once. Unlike in a larger cluster, no further status queries are needed: a
+ * peer that is powered on again and cannot reach this node must power this node off before it can become the
+ * leader.
  *
- * A node powers nobody off whom it has not heard since havend started: two that cannot hear each other would
- * end each other in turn at every boot. Nor does a core that has not listened for D itself: what was silent
- * before it started, or while it stood still, was not silent for that reason. */
+ * This arbiter does not store the replicated state. A node that returns alone continues with its own version,
+ * which may lack the changes that the peer made in the meantime. No group runs twice as a result, because the
+ * peer is off.
+ *
+ * A node never powers off a peer from which it has received nothing since havend started. Otherwise two nodes
+ * that cannot reach each other would power each other off at every boot. haven-core must also have listened
+ * for the failure timeout itself, because a lack of heartbeats before it started, or while it was paused,
+ * says nothing about the peer. */
 #pragma once
 
 #include "cluster/arbiter.h"
@@ -19,23 +24,27 @@
 #include <stddef.h>
 
 struct arbiter_fence {
-        span dead;       /* D */
-        span head_start; /* of a leader, who may hold everything, before the other shoots too */
+        span dead; /* failure timeout */
+        /* How long a node that was not the leader waits before it fences. This lets the leader, which may be
+         * running all groups, win a fence race. */
+        span head_start;
 
-        instant off_at; /* the other was off then, and off it is until it is heard; LONG_AGO: never */
-        bool running;   /* it is being powered off */
-        bool led;       /* we led when it fell silent */
-        instant due;    /* LONG_AGO: not wanted */
-        unsigned tries; /* since first_try */
+        instant off_at; /* when the peer was off; valid until it is heard again; LONG_AGO: never */
+        bool running;   /* the peer is being powered off */
+        bool led;       /* this node was the leader when the peer fell silent */
+        instant due;    /* when to power the peer off; LONG_AGO: not scheduled */
+        unsigned tries; /* attempts since `first_try` */
         instant first_try;
 };
 
-/* Answers `q`, asked `now`, by what is seen of the other. True: have it powered off now, and call
- * arbiter_fence_ended(). `text` says why, for people, in words that follow the other's name. */
+/* Answers the request `q`, made at `now`, from what is known about the peer (`other`). Returns true if the
+ * caller must power the peer off now and then call arbiter_fence_ended(). *ret_text is a static explanation
+ * for operators, worded to follow the peer's name. */
 bool arbiter_fence_ask(struct arbiter_fence *f, const struct arbiter_question *q,
                        const struct cluster_sight *other, instant now, struct arbiter_answer *ret_answer,
                        const char **ret_text);
-/* `asked`: when the status query left that said off. */
+/* Reports the result of a power-off. `asked` is when the status query that reported "off" was sent. */
 void arbiter_fence_ended(struct arbiter_fence *f, bool off, instant asked, instant now);
-/* A person says that it is off. Ignored unless it was silent for D. */
+/* Records an operator's confirmation that the peer is off. The confirmation is ignored unless the peer has
+ * been silent for the failure timeout. */
 void arbiter_fence_confirmed(struct arbiter_fence *f, const struct cluster_sight *other, instant now);

@@ -1,5 +1,6 @@
-/* A strong arbiter: one more voter, that never leads (rules.md rules 1, 4, 6, 7, 20). What it is asked and
- * what an answer promises stands in arbiter.h; here is when it is asked, and what its answers count for. */
+/* Decides when requests are sent to a strong arbiter, and processes its replies. A strong arbiter is one more
+ * voter that never becomes the leader (docs/rules.md, rules 1, 4, 6, 7 and 20). arbiter.h defines the
+ * requests and what each reply guarantees. */
 #include "cluster/brain.h"
 
 #include <stdio.h>
@@ -22,9 +23,10 @@ span arbiter_lease(const struct cluster *c)
                                     : c->timing.lease;
 }
 
-/* --- asking --- */
+/* --- Requests --- */
 
-/* In peace it is looked at now and then: whether it is there, whether it lost its state. */
+/* Returns the interval of the WATCH requests, which check in normal operation that the arbiter is reachable
+ * and has not lost its state. */
 static span watch_pace(const struct cluster *c)
 {
         return span_max(span_s(1), span_times(c->timing.heartbeat, 2));
@@ -81,9 +83,10 @@ void arbiter_settle(struct cluster *c)
         c->arbiter_due = instant_add(c->now, ask == ARBITER_WATCH ? watch_pace(c) : c->timing.again);
 }
 
-/* --- its answers --- */
+/* --- Replies --- */
 
-/* Once per change: whoever reads the events wants to know when it was gone. */
+/* Logs that the arbiter does not respond, once per outage, so that the event log shows when it was
+ * unreachable. */
 static void tell_silence(struct cluster *c, const char *text)
 {
         span most = span_max(span_times(watch_pace(c), 2), arbiter_dead(c));
@@ -125,8 +128,9 @@ static void tell_answer(struct cluster *c, const struct arbiter_answer *a, const
         c->arbiter.lost = a->lost;
 }
 
-/* By this it is known again when an older copy of its memory answers. One that says itself that it has none
- * begins anew. */
+/* Saves the highest term and version that the arbiter has reported, so that a restore of the arbiter from an
+ * old copy can be detected (rule 6). The record is reset when the arbiter itself reports that it has no
+ * state. */
 static void remember(struct cluster *c, const struct arbiter_answer *a)
 {
         struct arbiter_memory *told = &c->state.told, was = *told;
@@ -163,7 +167,7 @@ void arbiter_strong_answered(struct cluster *c, const struct cluster_event *even
                 tell_silence(c, event->text);
                 return;
         }
-        /* whatever it promised so long ago is over */
+        /* Whatever the arbiter promised in reply to such an old request has expired. */
         if (span_between(event->asked, c->now).us >= arbiter_dead(c).us)
                 return;
         pacing_arbiter(c, event->asked);
@@ -175,8 +179,8 @@ void arbiter_strong_answered(struct cluster *c, const struct cluster_event *even
                 c->arbiter.stored = (struct version){0};
         if (a->known > c->state.term && c->valid)
                 term_raise(c, a->known);
-        /* a voter hands over what we lack (rule 7); a leader's document is the newest there can be of its
-         * term */
+        /* A voter passes on a newer replicated state (rule 7). A leader does not adopt it, because the
+         * leader's own version is the newest of its term. */
         if (a->document && c->role != ROLE_LEADER && c->valid &&
             version_compare(a->document->version, c->state.document.version) > 0)
                 document_adopt(c, a->document, NODE_NONE);

@@ -1,30 +1,7 @@
-/* brain.h - the brain's memory and the steps it is made of; for the files of src/cluster only.
+/* The internal state and functions of the cluster state machine, for use in src/cluster only.
  *
- * A step applies one event and then settles: a fixed row of small, idempotent passes that bring what we do in
- * line with what we know. No pass waits for another; each may run at any time and finds nothing to do most of
- * the time.
- *
- *     locks_update      which locks there are
- *     lease_expire      what we hold without a lease is let go, before anything else is looked at
- *     (the event)
- *     peers_watch       who is there, who is late, who is gone
- *     pacing_settle     how late things come, and who must know
- *     memory_settle     who cannot write its state
- *     arbiter_watch     whether a voter is missing that the arbiter must stand in for
- *     election_settle   campaigns, votes, leading, stepping down
- *     leader_settle     the leader's lease, commits
- *     order_settle      what operators here have ordered, and how it ended
- *     foresee           what may have to be taken soon is asked about early
- *     copies_settle     whose copies the owner of copied data counts on
- *     govern            the leader's decisions: the next version of the document
- *     detach_settle     whether the groups of this node need a lease
- *     tenure_settle     what this node starts and stops
- *     copies_conclude   what engines of copied data are to do
- *     leave_settle      whether a node that leaves can go
- *     membership_settle whether a core with other numbers of the nodes is to follow this one
- *     arbiter_settle    what a strong arbiter is asked
- *     speak_settle      who must hear from us
- */
+ * A step first updates the list of locks and stops the groups whose lease has expired. It then applies one
+ * event, and runs a fixed sequence of passes (see settle() in cluster.c). cluster.h defines the terms. */
 #pragma once
 
 #include "cluster/cluster.h"
@@ -32,23 +9,25 @@
 #include "cluster/migration_state.h"
 #include "cluster/placement.h"
 
-#define FLAPS_MAX 6   /* losses of a node that count: its groups return after half a minute at the latest */
-#define SENT_MAX  256 /* messages to one peer whose send times are remembered: over 5 D at the usual rates */
+#define FLAPS_MAX 6   /* cap on peer.flaps, which limits the failback delay to about 30 s */
+#define SENT_MAX  256 /* send times remembered per peer; covers over 5 D at the usual rates */
 
+/* The record of a message that this node has sent to a peer. */
 struct sent {
         uint32_t seq;
         instant at;
-        uint32_t led_term; /* sent as leader of that term; 0: not as leader */
+        uint32_t led_term; /* the term in which this node sent it as the leader; 0: it was not the leader */
 };
 
 struct peer_link {
-        instant heard;  /* newest message on it */
-        instant paced;  /* the same, to measure the next silence by; LONG_AGO: not yet */
-        bool they_hear; /* as they last said */
-        bool late;      /* warned of */
+        instant heard;  /* arrival of the newest message on this link */
+        instant paced;  /* the same, as the base for measuring delays; LONG_AGO: none yet */
+        bool they_hear; /* the peer last reported that it receives this node's messages */
+        bool late;      /* the link has been reported as late */
 };
 
-/* What the peer's newest proven message says of itself, by our indices. */
+/* What the peer reported about itself in its newest proven message. A message is proven if it shows that the
+ * peer currently receives this node's messages (hear.c). */
 struct peer_facts {
         uint32_t members;
         uint64_t config;
@@ -61,73 +40,75 @@ struct peer_facts {
         uint16_t penalty;
 };
 
-/* And what it says of one group. */
+/* What the peer reported about one group. */
 struct group_facts {
         bool knows, unable;
         struct hold hold;
         struct copy copy;
 };
 
-/* Its powering off, as the node that leads sees it, beside the document. */
+/* The leader's local state for fencing one peer, in addition to the replicated state. */
 struct fencing {
-        bool running;      /* ACTION_FENCE has not ended */
-        bool ordered;      /* by an operator: at once, without limit */
-        instant due;       /* LONG_AGO: not wanted */
-        uint64_t boot;     /* newest one known when it began, */
-        uint64_t off_boot; /* and once it was off: to be written into the document */
+        bool running;      /* ACTION_FENCE is in progress */
+        bool ordered;      /* an operator requested it, so no delay or limit applies */
+        instant due;       /* time of the next attempt; LONG_AGO: none is scheduled */
+        uint64_t boot;     /* the peer's newest known boot when the attempt began */
+        uint64_t off_boot; /* `boot` after a success, until it is recorded in the replicated state */
         instant off_at;
-        uint8_t tries; /* since first_try */
+        uint8_t tries; /* attempts since `first_try` */
         instant first_try;
-        uint8_t failures; /* in a row; 2: or more */
+        uint8_t failures; /* consecutive failures, counted up to 2 */
         bool limit_told;
 };
 
+/* This node's view of one peer. In the comments below, "it" is the peer. */
 struct peer {
-        /* looked at in each step: together */
-        instant heard;         /* newest message that proves that it hears us now */
-        instant heard_at_all;  /* newest message */
-        instant silent_from;   /* since when we have listened in vain: `heard_at_all`, less the time we stood
-                                 still.  A weak arbiter outvotes the silent only: over a one-way link the one
-                                 that hears  gives way to the one that does not, and never do both take */
-        instant beat_due;      /* when it must hear from us again, */
-        instant again_due;     /* and when, if it does not answer */
-        instant document_due;  /* when the document may be sent to it again */
-        instant answered;      /* send time of our newest message, as leader of this term, that it answered */
-        instant granted_until; /* no lease that we gave it lasts longer */
-        bool up;               /* as told in the notes */
-        bool speak;            /* it must hear from us at the end of this step */
-        bool beat;             /* and, if we lead, it is to answer */
-        bool owes_answer;      /* its beat is not answered yet */
-        bool owed_grant;       /* it has answered ours, and waits for its lease */
-        bool config_told;      /* that its configuration differs, as told in the notes, */
-        bool prevoted, voted;  /* by it to our campaign */
-        bool paces;            /* has said how late things come there: `pace`, */
-        bool repeats;          /* and as in struct pace_word */
+        /* The fields that every step reads come first, to keep them close together in memory. */
+        instant heard;        /* last message that proved that the peer receives this node's messages */
+        instant heard_at_all; /* last message, with or without that proof */
+        /* The start of the peer's silence: `heard_at_all`, plus the time for which this node was paused
+         * since. A weak arbiter outvotes only silent nodes. Over a one-way link, the receiving node therefore
+         * yields to the sending node, and the two never both take over. */
+        instant silent_from;
+        instant beat_due;      /* when the next heartbeat is due */
+        instant again_due;     /* when an unanswered message is sent again */
+        instant document_due;  /* when the replicated state may be sent again */
+        instant answered;      /* send time of the last message that it acknowledged in this term */
+        instant granted_until; /* no lease that this node granted to it lasts beyond this time */
+        bool up;               /* online, as last logged */
+        bool speak;            /* a message must be sent to it at the end of this step */
+        bool beat;             /* that message is a heartbeat, which a leader wants acknowledged */
+        bool owes_answer;      /* its heartbeat has not been acknowledged yet */
+        bool owed_grant;       /* it has acknowledged a heartbeat and waits for its lease */
+        bool config_told;      /* its configuration differs, as last logged */
+        bool prevoted, voted;  /* it supports this node's candidacy */
+        bool paces;            /* it has reported its measured delays, which are in `pace` */
+        bool repeats;          /* as in struct pace_word */
         struct peer_facts is;
         struct incarnation incarnation;
-        uint32_t heard_seq;   /* newest message heard, */
-        uint32_t proven_seq;  /* newest that proved that it hears us, */
-        uint32_t lead_seq;    /* newest that it sent as our leader */
-        uint32_t next_seq;    /* of ours to it */
-        struct sent *sent;    /* SENT_MAX of them */
-        span way;             /* there and back, the last time that it answered */
-        instant config_since; /* since when its configuration is otherwise than told */
+        uint32_t heard_seq;   /* sequence number of its newest message */
+        uint32_t proven_seq;  /* sequence number of its newest proven message */
+        uint32_t lead_seq;    /* sequence number of its newest message as this node's leader */
+        uint32_t next_seq;    /* sequence number of the next message to it */
+        struct sent *sent;    /* ring buffer of SENT_MAX entries */
+        span way;             /* last measured round-trip time */
+        instant config_since; /* when a change of `config_told` was first seen */
         struct peer_link link[CLUSTER_LINKS_MAX];
 
-        instant met; /* when this incarnation was first heard */
+        instant met; /* when its current incarnation was first heard */
         instant up_since;
-        instant eased; /* when its penalty became less */
-        uint8_t flaps; /* times lost lately; each doubles the wait before groups return */
+        instant eased; /* when its penalty last decreased */
+        uint8_t flaps; /* recent failures; each one doubles the failback delay */
         instant flapped;
-        bool prevote_given; /* by us to it, */
+        bool prevote_given; /* this node granted its pre-vote request for `prevote_term` */
         uint32_t prevote_term;
-        struct order_result result; /* of its newest order */
-        struct version result_due;  /* said once this version is committed */
+        struct order_result result; /* result of its newest command */
+        struct version result_due;  /* `result` is sent once this version is committed */
         struct pace_view pace;
-        instant stood_at; /* when it last said so, and for how long it had stood still before that */
+        instant stood_at; /* arrival of its last report of delays; `stood` is the pause it named */
         span stood;
-        span wordless;               /* for so long it has spoken since, and said nothing of that */
-        instant pace_said, pace_due; /* by us to it: last, and next */
+        span wordless;               /* how long it has been sending messages without such a report */
+        instant pace_said, pace_due; /* this node's last and next report of delays to it */
         struct fencing fencing;
 };
 
@@ -138,167 +119,170 @@ struct providers {
         uint64_t groups, epochs;
 };
 
-/* One group on this node. */
+/* The state of one group on this node. */
 struct tenure {
         enum hold_state hold;
-        struct epoch epoch;  /* held, being started or being stopped */
-        struct epoch sealed; /* never started again */
+        struct epoch epoch;  /* the epoch that is starting, running or stopping */
+        struct epoch sealed; /* this epoch and all earlier ones are never started again */
         bool warm_ready;
-        bool released; /* STOPPING: all that is exclusive is gone */
-        bool unasked;  /* STOPPING: the stop has still to be asked for */
+        bool released; /* STOPPING: the exclusive part has stopped */
+        bool unasked;  /* STOPPING: ACTION_STOP has not been issued yet */
         bool start_failed, refused;
-        bool ended;           /* of `sealed`, as in struct copy */
+        bool ended;           /* `sealed` ended because the primary exited, as in struct copy */
         bool unfit, unable;   /* as in struct message */
-        bool adopted;         /* STARTING: not started by this core, */
-        bool goes_on;         /* and it had started */
+        bool adopted;         /* STARTING: an earlier haven-core began the start */
+        bool goes_on;         /* with `adopted`: that start had completed */
         instant retry;        /* STUCK: when the stop is tried again */
-        const char *stop_why; /* STOPPING; NULL: to clean up */
+        const char *stop_why; /* STOPPING: the reason; NULL for a cleanup */
         bool conflict; /* for the status only: the last attempt to start, on any node, found an address in use */
         char failure[NOTE_TEXT];    /* the cause of the last failure */
-        char lacks[160];            /* unfit: why, */
-        bool files;                 /* and that it is for files */
-        bool restarting;            /* as CLUSTER_EV_RESTARTING said */
-        bool announces_restart;     /* the other nodes are being told of that restart */
-        struct providers providers; /* at its start */
+        char lacks[160];            /* with `unfit`: the reason */
+        bool files;                 /* with `unfit`: files are missing */
+        bool restarting;            /* the value of the last CLUSTER_EV_RESTARTING */
+        bool announces_restart;     /* the restart is being reported to the other nodes */
+        struct providers providers; /* as they were when the group started */
         bool unmanaged_on_disk;     /* see maintenance_track() */
         struct migrating migration;
 };
 
-/* The copy of one group's data that this node has; and what its engine does with the others', if it leads. */
+/* This node's copy of one group's data and, if this node runs the primary, the state of the replicas. */
 struct copies {
         enum copy_state state;
         uint64_t position;
-        bool out;       /* has seen itself outside of the set: once it is in again, its data may be marked */
-        uint8_t former; /* who was last heard to have the group, but for us */
-        struct epoch epoch; /* ours, which the rest is of */
+        bool out;       /* it was seen outside the synchronous set, so its data may be marked on rejoining */
+        uint8_t former; /* the other node that last reported holding the group */
+        struct epoch epoch; /* this node's epoch, to which the following fields belong */
         struct copies_promise own;
-        uint64_t joining;        /* whom the engine may begin to wait for */
-        struct copies_seen seen; /* as the engine last said */
-        bool leads;              /* it has said so in this epoch */
+        uint64_t joining;        /* replicas that the primary may begin to wait for */
+        struct copies_seen seen; /* the primary's last report */
+        bool leads;              /* the primary has sent a report in this epoch */
         struct cluster_copies said;
-        instant well[CLUSTER_NODES_MAX];   /* when that node's copy last answered, */
-        instant marked[CLUSTER_NODES_MAX]; /* and when it last bore our mark */
-        uint32_t joins[CLUSTER_NODES_MAX]; /* the revision since which it is in `joining` */
+        instant well[CLUSTER_NODES_MAX];   /* when each replica last responded */
+        instant marked[CLUSTER_NODES_MAX]; /* when each replica was last believed to have the marker */
+        uint32_t joins[CLUSTER_NODES_MAX]; /* the revision since which each has been in `joining` */
 };
 
-/* One group as its leader sees it, beside the document. */
+/* Local state about one group that is not replicated. It is mostly used by the leader. */
 struct care {
-        instant forgive[CLUSTER_NODES_MAX]; /* when a failure of that node is forgotten */
+        instant forgive[CLUSTER_NODES_MAX]; /* when the failure record for each node expires */
         uint8_t refused_node;
         instant refused_until;
-        instant able_since; /* it waited for a node that can serve it, and there is one since then; NEVER:
-                               it waits still; LONG_AGO: it did not */
+        /* When a node became ready for the group, after the group had to wait for one. NEVER: the group is
+         * still waiting. LONG_AGO: it did not have to wait. */
+        instant able_since;
         uint8_t refusals;
         bool blocked_told;
-        struct epoch owed_epoch;       /* ours, for which somebody has not been proven to have let go; */
-        instant owed_since;            /* since when we know */
-        struct epoch foreseen;         /* of a silent owner, whose end has been thought of; */
-        bool asked;                    /* then it would come here, and the network is asked */
-        struct epoch ended;            /* newest epoch that ended with its engine, */
-        uint8_t ended_node;            /* there, */
-        instant ended_at;              /* then; */
-        uint8_t ended_times;           /* so often in a row */
-        instant maintenance_since;     /* from when maintenance.left counts; LONG_AGO: not yet */
+        struct epoch owed_epoch;       /* this node's epoch that waits for an unconfirmed stop (rule 29) */
+        instant owed_since;            /* when that wait began */
+        struct epoch foreseen;         /* the epoch of a silent owner that foresee() has evaluated */
+        bool asked;                    /* the group would fail over to this node, and ACTION_ASK was issued */
+        struct epoch ended;            /* newest epoch that ended because the primary exited */
+        uint8_t ended_node;            /* the node of that primary, or the node that a lock was taken from */
+        instant ended_at;              /* when the leader learned of the exit */
+        uint8_t ended_times;           /* consecutive exits on that node */
+        instant maintenance_since;     /* start of maintenance.left; LONG_AGO: not set yet */
         struct epoch failed_migration; /* the next move from this epoch is not live */
-        instant idle_since;            /* a lock that nobody has or wants; LONG_AGO: it is not */
+        instant idle_since;            /* since when a lock has been unused; LONG_AGO: it is in use */
 };
 
-/* Of a node's disk, as told in the notes. */
+/* Whether a node cannot write its state, as last logged. */
 struct disk_told {
         bool failed;
-        instant since; /* since when it is otherwise; LONG_AGO: it is not */
+        instant since; /* when a change of `failed` was first seen; LONG_AGO: none is pending */
 };
 
-/* How the cluster finds its speed (find_speed.c). */
+/* State of the automatic tuning of `heartbeat` and `dead` (find_speed.c). */
 struct pacing {
         struct pace pace;
-        struct pace_view own; /* what `pace` came to when last looked at, */
-        bool look;            /* and whether it may come to more now */
-        instant stood_at;     /* when we last woke late, */
-        span stood;           /* and by how much */
-        span heartbeat;       /* in force at the last step; */
-        span slow;            /* until a moment ago others spoke as seldom as that */
+        struct pace_view own; /* result of the last evaluation of `pace` */
+        bool look;            /* `pace` must be evaluated again */
+        instant stood_at;     /* when this node last ran late */
+        span stood;           /* how late it ran */
+        span heartbeat;       /* the interval in effect at the last step */
+        span slow;            /* the previous, longer interval, which peers may use until `slow_until` */
         instant slow_until;
-        span told;       /* `dead`, in the notes */
-        span dead;       /* leader: chosen, */
-        instant changed; /* then */
+        span told;       /* the value of `dead` that was last logged */
+        span dead;       /* leader: the chosen failure timeout */
+        instant changed; /* leader: when it was chosen */
 };
 
 struct cluster {
-        const struct cluster_settings
-                *settings; /* `own`: what was given to us, and the locks behind its groups */
+        const struct cluster_settings *settings; /* points to `own`: the caller's settings, plus the locks */
         struct cluster_settings own;
-        struct epoch locks_sealed; /* the highest of all locks that are gone */
-        struct timing timing;      /* in force: the document's */
+        struct epoch locks_sealed; /* highest sealed epoch of all removed locks */
+        struct timing timing;      /* in effect; taken from the replicated state */
         struct incarnation self;
-        instant now; /* of this step */
+        instant now; /* time of this step */
         instant started;
-        instant stepped; /* time of the step before */
+        instant stepped; /* time of the previous step */
         bool first_core;
-        bool ever_heard; /* any peer since the start */
-        uint64_t known;  /* bit i: the core before us had heard node i */
+        bool ever_heard; /* a proven message from any peer has arrived since the start */
+        uint64_t known;  /* bit i: an earlier haven-core of this boot had heard node i */
 
-        struct cluster_state state; /* as it should be on disk */
+        struct cluster_state state; /* the persistent state, which may not be on disk yet */
         struct document committed;
-        bool valid; /* has valid state, so may vote */
+        bool valid; /* the persistent state is valid, so this node may vote */
         uint32_t save_serial, saved_serial;
         uint32_t saved_term;
         uint8_t saved_vote;
         struct version saved_version;
-        struct { /* what the write under way will have saved */
+        struct { /* the values that the write in progress saves */
                 uint32_t serial, term;
                 uint8_t vote;
                 struct version version;
         } writing;
         struct {
-                uint8_t error;       /* errno of the newest try to write; 0: it is written */
-                bool relieving;      /* our campaign is against a leader that lives, but cannot write */
-                instant relieve_due; /* when we may ask again to lead for one who cannot write */
+                uint8_t error;  /* errno of the last attempt to save the state; 0: it succeeded */
+                bool relieving; /* the candidacy is against a running leader that cannot write its state */
+                instant relieve_due; /* earliest time of the next such candidacy */
                 struct disk_told told[CLUSTER_NODES_MAX];
         } memory;
 
         enum role role;
-        uint8_t leader; /* of state.term */
+        uint8_t leader; /* the leader of state.term, or NODE_NONE */
         instant leader_heard;
-        instant campaign_due; /* not before this */
-        instant campaign_end; /* give up then */
+        instant campaign_due; /* earliest start of the next candidacy */
+        instant campaign_end; /* when the current candidacy is abandoned */
         instant campaign_began;
         enum ballot_kind campaign;
         uint8_t tries;
-        bool prevoted, voted; /* by ourselves to our campaign */
-        instant take_after;   /* rule 1: nothing is taken from a silent node before */
-        instant commit_after; /* leader: the same for takings that it was elected with and that may not be
-                                 committed */
+        bool prevoted, voted; /* this node's own pre-vote and vote */
+        instant take_after;   /* rule 1: no group is taken from a silent node before this time */
+        /* Leader: a failover that this leader inherited, and that may be uncommitted, is not committed before
+         * this time (rule 1). */
+        instant commit_after;
         instant elected;
-        bool alone_elected; /* by a weak arbiter in place of a voter: our document may have been overtaken */
-        instant lead_lease_end; /* what a quorum's answers in this term give */
+        bool alone_elected; /* elected with a weak arbiter's vote, so the replicated state may be outdated */
+        instant lead_lease_end; /* end of the lease that a quorum has given in this term */
         instant lease_missed_since;
-        struct version alone; /* newest version that we committed by a weak arbiter in place of a voter */
+        struct version alone; /* newest version committed with a weak arbiter in place of a voter */
         bool resigned, leaving, left, quorum_told;
         instant resigned_at;
         struct detach detach;
 
         instant arbiter_needed_until;
         instant arbiter_due;
-        instant arbiter_granted; /* weak: when the question left that it last said yes to; LONG_AGO: none */
+        instant arbiter_granted; /* weak: send time of the last granted request; LONG_AGO: none */
         bool arbiter_refused;
-        span arbiter_age;             /* weak: of its vote */
-        struct {                      /* strong: another voter */
-                bool prevoted, voted; /* for our campaign */
-                instant renewed; /* when the newest question left that it renewed our lease of this term by */
-                instant answered;                  /* when it last answered anything; LONG_AGO: never */
-                bool vote_told, silent_told, lost; /* as told in the notes; as it says itself */
-                bool older;                        /* why it is lost */
-                struct version stored;             /* document that it keeps, as it last said */
-                enum arbiter_ask asked;            /* newest question, */
-                uint32_t asked_term;               /* its term */
-                struct version asked_to_keep;      /* and document */
+        span arbiter_age;             /* weak: the age of its vote (rule 1) */
+        struct {                      /* state of a strong arbiter */
+                bool prevoted, voted; /* it supports this node's candidacy */
+                instant renewed;      /* send time of the last request that renewed the lease in this term */
+                instant answered;     /* time of its last reply; LONG_AGO: never */
+                /* `vote_told`, `silent_told`: the vote or the outage has been logged. `lost`: the arbiter
+                 * reports that it has no state. */
+                bool vote_told, silent_told, lost;
+                bool older;                   /* it is `lost` because it was restored from an old copy */
+                struct version stored;        /* the version that it last reported as stored */
+                enum arbiter_ask asked;       /* type of the last request */
+                uint32_t asked_term;          /* term of the last request */
+                struct version asked_to_keep; /* the version that the last request carried */
         } arbiter;
 
         struct pacing pacing;
-        uint16_t penalty; /* this node's */
-        instant eased;    /* when it became less */
-        span watchdog;    /* ours, armed; 0: not */
+        uint16_t penalty; /* this node's penalty */
+        instant eased;    /* when the penalty last decreased */
+        span watchdog;    /* this node's watchdog wait; 0: not armed */
         bool has_storage; /* this node has been unfenced, and has not lost its access since */
 
         struct cluster_promise promise;
@@ -306,68 +290,69 @@ struct cluster {
         uint8_t unnamed_count;
 
         uint32_t next_order;
-        struct order order[TODO_ORDERS_MAX]; /* of this node's operators, oldest first */
+        struct order order[TODO_ORDERS_MAX]; /* pending commands of this node's operators, oldest first */
         instant order_end[TODO_ORDERS_MAX];
         uint8_t order_count;
-        bool order_applied;                       /* order[0], by us as leader, in... */
-        struct version order_version;             /* ...this version: done once it is committed */
-        instant standby_since[CLUSTER_NODES_MAX]; /* leader: from when standby_left counts */
+        bool order_applied;                       /* as the leader, this node has applied order[0] */
+        struct version order_version;             /* order[0] is complete once this version is committed */
+        instant standby_since[CLUSTER_NODES_MAX]; /* leader: start of each `standby_left` */
         instant maintenance_since;
         instant node_maintenance_since[CLUSTER_NODES_MAX];
 
-        uint8_t level_missed;          /* of a document that we cannot read, as told in the notes */
-        struct version timing_version; /* leader: the document that brought this timing, or our first; */
-        uint64_t timing_known;         /* bit i: node i has it, committed and on disk; */
-        instant timing_common;         /* since when all have; NEVER: not yet */
-        instant timing_wanted;         /* since when files want another; LONG_AGO: they do not */
-        instant rearrange_due;         /* LONG_AGO: not wanted */
-        const char *timing_objection;  /* that has been told, */
-        uint8_t timing_objector;       /* and against whom */
-        bool abreast; /* nobody can have gone on without us since we last had the newest document */
-        bool edited;  /* the document, in this step */
-        bool changed; /* something all peers should know at once */
+        uint8_t level_missed;          /* the unsupported feature level that was last logged */
+        struct version timing_version; /* leader: the version with the last timing step, or its first */
+        uint64_t timing_known;         /* bit i: node i has that version committed and on disk */
+        instant timing_common;         /* since when all voters have had it; NEVER: not yet */
+        instant timing_wanted;         /* since when a change has been deferred; LONG_AGO: none is */
+        instant rearrange_due;         /* when to request todo.rearrange; LONG_AGO: not needed */
+        const char *timing_objection;  /* the reason for the deferral that was last logged */
+        uint8_t timing_objector;       /* the node that caused the deferral */
+        bool abreast; /* as in struct cluster_promise: no node can have a newer replicated state */
+        bool edited;  /* this step has created a new version of the replicated state */
+        bool changed; /* this step has changed something that all peers must learn at once */
         struct todo *todo;
 
-        /* What follows is large, and void where no such group or node is: most of a core's memory is never touched. */
+        /* These arrays are large. Unused entries are not initialized, so most of their memory is never
+         * touched. */
         struct tenure tenure[CLUSTER_GROUPS_MAX];
         struct care care[CLUSTER_GROUPS_MAX];
         struct copies copies[CLUSTER_GROUPS_MAX];
-        struct group_facts facts[CLUSTER_GROUPS_MAX][CLUSTER_NODES_MAX]; /* by whom, of any number */
-        struct cluster_tenure unnamed[CLUSTER_GROUPS_MAX]; /* groups that our settings do not have */
+        struct group_facts facts[CLUSTER_GROUPS_MAX][CLUSTER_NODES_MAX]; /* by group and node */
+        struct cluster_tenure unnamed[CLUSTER_GROUPS_MAX]; /* groups that are no longer in the settings */
         struct sent sent[CLUSTER_NODES_MAX][SENT_MAX];
 };
 
-/* A group that we have not had before: nothing is known of it. */
+/* Initializes the state for a new group with index `g`. */
 void group_begin(struct cluster *c, uint8_t g, struct tenure tenure);
 
-/* --- small questions, answered in cluster.c --- */
+/* --- Basic queries and helpers (cluster.c) --- */
 static inline bool is_self(const struct cluster *c, uint8_t node)
 {
         return node == c->settings->self;
 }
-/* What the newest document says of the group; NULL: nothing. */
+/* Returns the group's entry in the newest replicated state, or NULL if it has none. */
 static inline const struct assignment *assigned(const struct cluster *c, uint8_t g)
 {
         return document_group_at(&c->state.document, c->settings->group[g].id, g);
 }
 const char *node_name(const struct cluster *c, uint8_t node);
 int group_index(const struct cluster *c, uint32_t id);
-/* The digest that every message must bear for anything in it to count: those who founded the cluster, and the
- * arbiter that they share. */
+/* Returns the digest of the founding nodes and the arbiter. Votes and state from a peer count only if its
+ * messages carry the same digest. */
 uint32_t members(const struct cluster *c);
-/* Whether our settings number the nodes as the document does. */
+/* Returns whether the settings number the nodes in the same way as the replicated state. */
 bool arranged(const struct cluster *c);
-/* Heard within `silence`, with proof that it hears us. */
+/* Returns whether a proven message (hear.c) arrived within `silence`, and the peer has not left. */
 bool peer_heard_within(const struct cluster *c, uint8_t node, span silence);
-/* Whether its votes and answers count. */
+/* Returns whether the peer's votes and acknowledgments count. */
 bool peer_counts(const struct cluster *c, uint8_t node);
 bool leads_with_lease(const struct cluster *c);
-/* The highest that this node understands (rule 27). */
+/* Returns the highest feature level that this node supports (rule 27). */
 uint8_t feature_level(const struct cluster *c);
 
 void note(struct cluster *c, enum note_kind kind, enum code code, const char *subject, const char *format,
           ...) __attribute__((format(printf, 5, 6), cold));
-/* As note(), with the epoch in which the group has started. */
+/* Logs that the group has started, as note() does, and records the epoch in the event. */
 void note_started(struct cluster *c, uint8_t group, struct epoch epoch);
 void act(struct cluster *c, enum cluster_action_kind kind, uint8_t group, struct epoch epoch, bool probe);
 void act_on_node(struct cluster *c, enum cluster_action_kind kind, uint8_t node);
@@ -376,60 +361,60 @@ void save(struct cluster *c);
 /* voters.c */
 struct voters {
         uint64_t set[2];
-        uint8_t count; /* 2 while they change */
+        uint8_t count; /* 2 during a membership change: the new set, then the old one */
 };
 struct voters voters_of(const struct cluster *c);
-/* Who is in any of the sets. */
+/* Returns the union of both sets. */
 uint64_t voters_all(const struct cluster *c);
-/* Whom our file names. */
+/* Returns the nodes that this node's configuration file lists. */
 uint64_t voters_named(const struct cluster *c);
 static inline bool is_voter(const struct cluster *c, uint8_t node)
 {
         return voters_all(c) & 1ULL << node;
 }
 uint8_t votes_needed(const struct cluster *c, uint64_t set);
-/* Whether these nodes, and a strong arbiter or not, are a quorum of each set. */
+/* Returns whether `nodes`, plus the strong arbiter if `strong` is set, form a quorum of each set. */
 bool votes_suffice(const struct cluster *c, uint64_t nodes, bool strong);
-/* The same where a weak arbiter has said yes, and votes wherever it may stand in. */
+/* As votes_suffice(), but counts a weak arbiter's granted vote where arbiter_stands_in() allows it. */
 bool votes_suffice_with_weak(const struct cluster *c, uint64_t nodes, span silence);
-/* Until when a quorum of each set supports us: each vote for a lease from when it was asked for what it gave.
- * LONG_AGO: some set does not. */
+/* Returns the time until which a quorum of each set supports this leader, or LONG_AGO if a set has no quorum.
+ * Each acknowledgment counts for one lease duration from when its request was sent. */
 instant quorum_supports_until(const struct cluster *c, bool with_arbiter);
-/* ABSENT where no set has one beside it. */
+/* Returns the type of the arbiter, or CLUSTER_ARBITER_ABSENT if it has a vote in neither set. */
 enum cluster_arbiter arbiter_kind(const struct cluster *c);
 
 /* hear.c */
 void hear_message(struct cluster *c, const struct message *m, uint8_t link);
 void hear_copy(struct cluster *c, uint8_t from, uint8_t link);
 void peers_watch(struct cluster *c);
-/* Send time of message `seq` to that peer, or NULL if it was too long ago. */
+/* Returns the record of message `seq` to the peer, or NULL if it is no longer remembered. */
 const struct sent *sent_find(const struct peer *p, uint32_t seq);
 
 /* find_speed.c */
-/* A step begins, and nothing of it has been looked at. */
+/* Measures how late this step runs. Must be called before anything else in the step. */
 void pacing_wake(struct cluster *c);
 void pacing_heard(struct cluster *c, const struct message *m, uint8_t link);
 void pacing_copy(struct cluster *c, uint8_t node, uint8_t link);
 void pacing_arbiter(struct cluster *c, instant asked);
-/* Another core speaks there. */
+/* Discards the measurements for a peer whose haven-core has restarted. */
 void pacing_forget(struct peer *p);
 void pacing_say(struct cluster *c, instant now, uint8_t to, struct pace_word *w);
 void pacing_settle(struct cluster *c);
-/* Whether the cluster chooses heartbeat and dead; else the files' are wanted. */
+/* Returns whether `heartbeat` and `dead` are tuned automatically, rather than configured. */
 bool pacing_chooses(const struct cluster *c);
-/* The leader: begins, and chooses. */
+/* On the leader: pacing_begin() starts the tuning, and pacing_govern() chooses `dead`. */
 void pacing_begin(struct cluster *c);
 void pacing_govern(struct cluster *c);
-/* What is to come into force: the file's, or what was chosen. */
+/* Returns the timing that should take effect: the configured or the tuned one. */
 struct timing timing_wanted(const struct cluster *c);
 
 /* arbiter.c */
 void arbiter_watch(struct cluster *c);
 void arbiter_answered(struct cluster *c, const struct cluster_event *event);
-/* It has renewed what was asked then, and need not be asked again at once. */
+/* Postpones the next request after the arbiter has granted a renewal that was sent at `asked`. */
 void arbiter_rests(struct cluster *c, instant asked);
-/* Whether a weak one's vote may count now: only in the place of voters that are silent; and for `votes` and
- * commits also of those that cannot write. A lease rests on their answers. */
+/* Returns whether a weak arbiter's vote counts now. It replaces only silent voters. With `votes` (elections
+ * and commits), it also replaces voters that cannot write their state; those still support leases. */
 bool arbiter_stands_in(const struct cluster *c, uint64_t set, span silence, bool votes);
 
 /* arbiter_strong.c */
@@ -437,7 +422,7 @@ static inline bool arbiter_is_strong(const struct cluster *c)
 {
         return arbiter_kind(c) == CLUSTER_ARBITER_STRONG;
 }
-/* D and L of its own: no shorter than the nodes'. */
+/* Return the arbiter's own failure timeout and lease duration, which are at least those of the nodes. */
 span arbiter_dead(const struct cluster *c);
 span arbiter_lease(const struct cluster *c);
 void arbiter_settle(struct cluster *c);
@@ -450,10 +435,9 @@ void election_heard(struct cluster *c, uint8_t from, const struct message *m);
 void step_down(struct cluster *c, const char *why);
 void stand_again(struct cluster *c, const char *why);
 void term_raise(struct cluster *c, uint32_t term);
-/* Nothing is taken from a silent node until the promises of a voter are over that answered `age` ago (rule
- * 1). */
+/* Delays failovers until the leases supported by a voter with a vote of this `age` have expired (rule 1). */
 void raise_take_after(struct cluster *c, span age);
-/* The same where it is known how long they last still. */
+/* As raise_take_after(), for leases that are known to last at most `left` longer. */
 void raise_take_after_left(struct cluster *c, span left);
 instant election_due(const struct cluster *c);
 
@@ -463,12 +447,12 @@ void leader_settle(struct cluster *c);
 void leader_heard(struct cluster *c, uint8_t from, const struct message *m);
 void follower_heard_leader(struct cluster *c, uint8_t from, const struct message *m);
 void document_adopt(struct cluster *c, const struct document *d, uint8_t from);
-/* Until when a silent node may still be holding a lease: nothing is taken from it before. */
+/* Returns the time until which the node may still hold a lease. No group is taken from it earlier. */
 instant leases_over(const struct cluster *c, uint8_t node);
 span grant_length(const struct cluster *c, instant now);
-/* Until when our lease as leader lasts by the nodes' answers alone. */
+/* Returns when this leader's lease would end if only the acknowledgments of nodes counted. */
 instant lease_without_arbiter(const struct cluster *c);
-/* Others vote now: what those before supported for longer is over, for none of these waits for that. */
+/* Shortens the leader's lease to what the new voters support, because they do not wait for a longer one. */
 void leader_by_new_voters(struct cluster *c);
 
 /* govern.c */
@@ -478,22 +462,22 @@ uint64_t boot_of(const struct cluster *c, uint8_t node);
 void govern_members(struct cluster *c);
 /* Raises the feature level to `level` if necessary. False: a node is offline or does not support that level. */
 bool govern_require_level(struct cluster *c, uint8_t level);
-/* govern.c */
+/* Begins a new version of the replicated state, at most once per step, and returns it (govern.c). */
 struct document *document_edit(struct cluster *c);
-#define BOOT_ANY 0 /* the boot was not recorded: only what the node itself says counts */
+#define BOOT_ANY 0 /* for peer_released(): the boot is unknown, so only a sealed epoch counts */
 bool peer_released(const struct cluster *c, uint8_t node, uint8_t group, uint64_t boot, struct epoch epoch);
-/* Whether `node` says that it holds that very epoch. */
+/* Returns whether `node` is online and reports that it holds exactly this epoch. */
 bool peer_holds(const struct cluster *c, uint8_t node, uint8_t group, struct epoch epoch);
 const struct hold *hold_of(const struct cluster *c, uint8_t node, uint8_t group);
-/* What the node says of it, also if that is this node. */
+/* Returns what the node reports about the group. Unlike hold_of(), this also works for this node. */
 struct hold hold_on(const struct cluster *c, uint8_t node, uint8_t group);
 struct hold tenure_hold(const struct cluster *c, uint8_t group);
 struct epoch next_epoch(struct cluster *c);
-/* Its entry in the document, which is made if need be. NULL: that is full. */
+/* Returns the group's entry in the replicated state, adding it if necessary. NULL: it cannot be added. */
 const struct assignment *govern_known(struct cluster *c, uint8_t g);
-/* What is kept of a group beside its place. False: it is not placed in this turn. */
+/* Updates the group's debts, failures and moves. Returns false if it must not be placed in this step. */
 bool govern_tend(struct cluster *c, uint8_t g, const struct assignment *a);
-/* Gives the lock to that node, or to nobody, as soon as who has it is proven to have let go, or its time is over. */
+/* Assigns a lock to `to` (or NODE_NONE). A move waits for the holder's release or the end of its lease. */
 void govern_place(struct cluster *c, uint8_t g, uint8_t to, enum placement_reason why);
 void blame(struct cluster *c, uint8_t g, uint8_t node, const char *what);
 void forgive(struct cluster *c, uint8_t g, const struct assignment *a);
@@ -503,33 +487,33 @@ static inline bool has_copies(const struct cluster *c, uint8_t group)
 {
         return c->settings->group[group].copies;
 }
-/* This node begins to lead under its tenure's epoch. */
+/* Sets up the synchronous set when this node becomes the primary under its current epoch. */
 void copies_begin(struct cluster *c, uint8_t g);
-/* The core before us did. */
+/* Restores the request that the previous haven-core saved in shared memory. */
 void copies_resume(struct cluster *c, uint8_t g, const struct copies_promise *promise);
 void copies_settle(struct cluster *c);
 void copies_conclude(struct cluster *c);
 void copies_event(struct cluster *c, const struct cluster_event *event);
-/* What this node says of its copy, and asks for. */
+/* Returns this node's report on its copy of the data, including its request as the owner. */
 struct copy copies_say(const struct cluster *c, uint8_t g);
-/* What the node says, also if that is this one. */
+/* Returns the report of `node`, which may be this node. */
 struct copy copy_on(const struct cluster *c, uint8_t node, uint8_t g);
 instant copies_due(const struct cluster *c);
 
 /* copies_govern.c */
-/* Whether every member knows of copies: before, nothing of them is decided, and none of them starts. */
+/* Returns whether all members support replicated data. Until then, no group with such data starts. */
 bool copies_in_force(const struct cluster *c);
-/* What the node's copy makes it to the group; FIT: nothing is in its way. */
+/* Returns the node's eligibility as far as its copy of the data is concerned; PLACE_FIT: no objection. */
 enum place copies_place(const struct cluster *c, uint8_t g, const struct assignment *a, uint8_t node);
 void copies_govern(struct cluster *c);
 void copies_doubt(struct cluster *c);
-/* The owner has let go because its engine had ended: others go first, and it has to wait if that repeats. */
+/* Records that the primary has exited. Other nodes are then preferred, and repeated exits delay restarts. */
 void copies_ended(struct cluster *c, uint8_t g, const struct assignment *a);
 bool copies_pause(const struct cluster *c, uint8_t g, const struct assignment *a);
 enum order_error copies_accept(struct cluster *c, uint8_t g, uint8_t node);
 
 /* copies_tell.c */
-/* Whom a group that nobody has waits for, and the order that accepts a loss; false: it is not that. */
+/* Returns true, with the reason and the remedy, if a group without an owner is blocked by its data. */
 bool copies_blocked(const struct cluster *c, uint8_t g, const struct assignment *a,
                     struct state_reason *ret_reason);
 void copies_explain(const struct cluster *c, uint8_t g, const struct assignment *a, char *text, size_t size);
@@ -539,16 +523,16 @@ static inline bool is_lock(const struct cluster *c, uint8_t group)
 {
         return c->settings->group[group].lock;
 }
-/* Whether a program somewhere asks for one. */
+/* Returns whether any lock is in the replicated state or is requested by a program. */
 bool locks_wanted(const struct cluster *c);
-/* Before a step: which there are. Indices of locks may change. */
+/* Updates the list of locks at the start of a step. The indices of locks may change. */
 void locks_update(struct cluster *c);
-/* Puts them behind the groups of other settings. False: there is no room. */
+/* Appends the existing locks to the groups in `next`. Returns false if they do not fit or an ID collides. */
 bool locks_keep(const struct cluster *c, struct cluster_settings *next);
-/* The core before us knew it. False: it held nothing of it. */
+/* Restores a lock from shared memory. Returns false if the previous haven-core did not hold it. */
 bool lock_resume(struct cluster *c, const struct cluster_tenure *was);
 void lock_ask(struct cluster *c, const char *name, bool wanted);
-/* Before what is done with every group. */
+/* Runs for a lock before tenure_settle() handles it like any other group. */
 void lock_settle(struct cluster *c, uint8_t g);
 void lock_say(const struct cluster *c, struct message *m);
 void lock_heard(struct cluster *c, const char *name);
@@ -556,84 +540,86 @@ void locks_govern(struct cluster *c);
 enum order_error lock_take_away(struct cluster *c, uint8_t g);
 
 /* fitness.c */
-/* Whether it may be given a lock that it asks for. */
+/* Returns whether the node may be granted a lock. */
 bool may_have_locks(const struct cluster *c, uint8_t node);
 enum place fitness(const struct cluster *c, uint8_t g, uint8_t node);
-/* Whether one of the groups in the mask `company` has failed on the node. */
+/* Returns whether any of the groups in the mask `company` has failed on the node. */
 bool company_failed(const struct cluster *c, uint64_t company, uint8_t node);
 bool peer_present(const struct cluster *c, uint8_t node);
 void placement_ask(const struct cluster *c, struct placement_query *ret_query);
 
 /* after.c */
-/* What the group starts after and which is not started yet, or NULL. */
+/* Returns a group that must start before group `g` and has not started yet, or NULL. */
 const struct cluster_group *waits_for(const struct cluster *c, uint8_t g);
-/* Whether any group that comes after it is still held: on this node, or on any that we hear. */
+/* Returns whether a dependent of `g` is still held on this node or, unless `here`, on any online node. */
 bool dependents_hold(const struct cluster *c, uint8_t g, bool here);
 
-/* Whether dependents on this node use the local instance of a group that runs everywhere, and not just any instance. */
+/* Returns whether dependents need this node's instance of the `everywhere` group `g`, not just any
+ * instance. */
 bool after_uses_local(const struct cluster *c, uint8_t g);
 
 /* everywhere.c */
-/* Whether it has no owner any more, and nobody is left who may still hold it. */
+/* Returns whether the group has no owner, and no former owner that might still hold it. */
 bool everywhere_may_begin(const struct assignment *a);
 void everywhere_govern(struct cluster *c, uint8_t g);
-/* One step towards having one node: to be called until it may be given to one. */
+/* Takes one step in changing the group from `everywhere` to a single owner. Call it until that is done. */
 void everywhere_end(struct cluster *c, uint8_t g);
-/* A node that may still run what is to have one node, as far as we know; NODE_NONE: none does. */
+/* Returns a node that may still run a group that is changing to a single owner, or NODE_NONE. */
 uint8_t everywhere_runner(const struct cluster *c, uint8_t g);
-/* Whoever has ended the group may start it again. */
+/* Issues a new epoch, so that nodes that have stopped the group may start it again. */
 void everywhere_renew(struct cluster *c, uint8_t g);
 void everywhere_settle(struct cluster *c, uint8_t g);
 
 /* fencing.c */
 void fencing_settle(struct cluster *c);
-/* Whether the group cannot start on this node before the node has been unfenced. */
+/* Returns whether the group cannot start on this node before the node has been unfenced. */
 bool waits_for_storage(const struct cluster *c, uint8_t g);
 void fencing_distrust(struct cluster *c);
 void fencing_distrust_former(struct cluster *c, uint64_t nodes);
-/* The same for what is committed alone while leading. */
+/* As fencing_distrust(), for versions that this leader commits with a weak arbiter's vote. */
 void fencing_doubt(struct cluster *c);
-/* Whether a voter without which it was committed may start this group's data too. */
+/* Returns whether a voter that missed the last commit might also start this group's exclusive data. */
 bool fencing_in_doubt(const struct cluster *c, uint8_t g);
 void fencing_ended(struct cluster *c, const struct cluster_event *event);
 enum order_error fencing_order(struct cluster *c, const struct order *o);
-/* Whether it was powered off for certain, and nothing newer of it is known. */
+/* Returns whether the node is confirmed to be off, and no later boot of it is known. */
 bool fenced(const struct cluster *c, uint8_t node);
-/* What makes it certain that this holder has let go without saying so; NULL: nothing does. */
+/* Returns the proof, as text, that a former owner has stopped without reporting it, or NULL. */
 const char *debt_settled(const struct cluster *c, const struct debt *d);
-/* Of a node that is there and cannot say that it let go. */
+/* Advice for a node that is online but cannot confirm a stop, because it does not know the group. */
 #define UNNAMED_ADVICE "add the group to that node's configuration and run 'haven reload' there"
-/* What will pay it, and what a person can do. */
+/* Describes how the debt will be cleared, and what an operator can do. */
 void debt_advice(const struct cluster *c, uint8_t group, const struct debt *d, char *text, size_t size);
 
 /* membership.c */
-/* Takes over the timing that our document has; after every change of it. */
+/* Applies the timing from the replicated state. Must be called whenever that timing may have changed. */
 void membership_apply(struct cluster *c);
-/* A leader begins: its document says what is in force. */
+/* Initializes the timing in the first version of a new leader. */
 void membership_begin(struct cluster *c);
-/* The leader: one step from what is in force to what all files want. */
+/* On the leader: takes one step from the voters and timing in effect toward the configured ones. */
 void membership_govern(struct cluster *c);
-/* What a leader's first document says of who is there. */
+/* Records the members in the first version of a new leader. */
 void membership_found(struct cluster *c);
-/* We have no document yet, and this one is of a cluster that has taken us in: we are of that one. */
+/* Adopts `d` if it lists this node. For a node that has no replicated state yet. */
 void membership_join(struct cluster *c, const struct document *d, uint8_t from);
-/* Whether the document numbers us as our settings do. */
+/* Returns whether `d` lists this node, under any index. self_arranged() checks the index. */
 bool names_us(const struct cluster *c, const struct document *d);
 bool self_arranged(const struct cluster *c, const struct document *d);
 void membership_settle(struct cluster *c);
 
 /* memory.c */
-/* Whether the node says that it cannot write its state, and hears us. */
+/* Returns whether the node is reachable and reports that it cannot write its state. */
 bool cannot_write(const struct cluster *c, uint8_t node);
-/* The same, and we have on disk all that it knows: it would vote for us. */
+/* As cannot_write(), but only if this node has saved all that the peer knows, so the peer would vote for
+ * it. */
 bool forgoes_vote(const struct cluster *c, uint8_t node);
 void memory_saved(struct cluster *c, uint32_t serial);
 void memory_failed(struct cluster *c, uint8_t error);
-/* When we may ask to lead in the place of a leader that cannot write; NEVER: there is none. */
+/* Returns when this node may try to replace a leader that cannot write its state, or INSTANT_NEVER. */
 instant relieve_due(const struct cluster *c);
 void relieve_begin(struct cluster *c);
-/* Whether nobody may know of our term yet: it would end the lead of one who lives, and our own vote is not
- * written. */
+/* Returns whether the new term must be kept from the peers: it would depose a running leader, and this node's
+ * own vote is not on disk yet (rule 33). */
 bool term_is_unsaid(const struct cluster *c);
 void memory_settle(struct cluster *c);
 
@@ -648,29 +634,31 @@ void tenure_event(struct cluster *c, const struct cluster_event *event);
 void tenure_adopt(struct cluster *c);
 void tenure_start(struct cluster *c, uint8_t g, struct epoch epoch);
 void tenure_stop(struct cluster *c, uint8_t g, const char *why);
-/* Groups that start after this one stop before it, if they leave this node with it or restart with it. */
+/* Returns whether `g` must wait for dependents that leave this node with it or restart with it. */
 bool tenure_dependents_go_too(const struct cluster *c, uint8_t g);
-/* Given what nobody here wants any more: it is over before it begins (rule 12). */
+/* Seals an assigned epoch that is no longer wanted here, without starting it (rule 12). */
 void tenure_forgo(struct cluster *c, uint8_t g);
-/* Given what our file says runs everywhere: we do not start it, and say so. */
+/* Refuses a single-owner assignment of a group that is configured here to run everywhere. */
 void tenure_decline(struct cluster *c, uint8_t g);
-/* Rule 17: told to let go of what it never held, a node seals it and says so. */
+/* Seals the epochs that this node is asked to release but does not hold, so that it reports them (rule
+ * 17). */
 void tenure_seal_unheld(struct cluster *c, uint8_t g, const struct assignment *a);
-/* STUCK: tries the stop once more when it is time. */
+/* Retries the stop of a group in HOLD_STUCK when the retry is due. */
 void tenure_stop_again(struct cluster *c, uint8_t g);
 
 /* maintenance.c */
-/* As in maintenance.h. */
+/* Returns whether the group is suspended, as defined in maintenance.h. */
 bool is_suspended(const struct cluster *c, uint8_t g);
-/* Whether the group is suspended, or the node or the whole cluster is in maintenance. */
+/* Returns whether the group is suspended, or the node or the whole cluster is in maintenance. */
 bool is_unmanaged_on(const struct cluster *c, uint8_t g, uint8_t node);
-/* Whether this node must stop the group by itself, because havend is stopping and the leader will not move the group. */
+/* Returns whether this node must stop the group itself, because havend is stopping and the leader will not
+ * move the group. */
 bool maintenance_stops_now(const struct cluster *c, uint8_t g);
-/* Of a group that no core of this boot has known: whatever may run of it is stopped before it is given, unless haven has never
- * managed it. */
+/* Returns the initial state of a group that no haven-core of this boot has known. Leftover resources are
+ * stopped before the group can be assigned, unless haven has never managed the group. */
 struct tenure tenure_unknown(const struct cluster *c, const struct cluster_group *group);
 void maintenance_track(struct cluster *c, uint8_t g);
-/* Whether a node that is online runs a release below FEATURE_MAINTENANCE. */
+/* Returns whether a node that is online runs a release below FEATURE_MAINTENANCE. */
 bool maintenance_is_unsupported(const struct cluster *c);
 enum order_error maintenance_order(struct cluster *c, const struct order *o);
 /* Corrects the state and the reason of a suspended group, which must not promise a start or a failover. */
@@ -679,7 +667,8 @@ enum group_state maintenance_status(const struct cluster *c, uint8_t g, enum gro
 
 /* unnamed.c */
 void unnamed_keep(struct cluster *c, const struct cluster_tenure *t);
-/* It is the configuration's again: what of it was sealed stays so. Not one of them: `t` is left as it is. */
+/* If the group is configured again after its removal, resets `t` to its sealed epoch. Otherwise does
+ * nothing. */
 void unnamed_resume(struct cluster *c, uint32_t group, struct tenure *t);
 bool unnamed_runs(const struct cluster *c);
 void unnamed_promise(const struct cluster *c, struct cluster_promise *p);
@@ -695,6 +684,6 @@ void leave_settle(struct cluster *c);
 
 /* speak.c */
 void speak_settle(struct cluster *c);
-/* That peer has answered what was sent then; NULL: it is too long ago to be known. */
+/* Records that the peer has answered message `s`, which is NULL if it is no longer remembered. */
 void speak_answered(const struct cluster *c, struct peer *p, const struct sent *s);
 instant speak_due(const struct cluster *c);

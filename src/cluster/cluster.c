@@ -1,3 +1,5 @@
+/* The entry points of the cluster state machine (cluster.h): initialization, event dispatch and
+ * reconfiguration. */
 #include "cluster/brain.h"
 
 #include "base/duration.h"
@@ -84,8 +86,8 @@ bool peer_heard_within(const struct cluster *c, uint8_t node, span silence)
         return p->heard.us != 0 && !p->is.left && span_between(p->heard, c->now).us < silence.us;
 }
 
-/* Of a boot before the one that our document remembers: an older copy of its state speaks, whether it has
- * been told so or not (rule 6). */
+/* Returns whether the peer's boot counter is lower than the one in the replicated state. The peer then runs
+ * with an old copy of its state file, whether or not it knows this yet (rule 6). */
 static bool is_older_copy(const struct cluster *c, uint8_t node)
 {
         const struct document *d = &c->state.document;
@@ -119,18 +121,19 @@ void note(struct cluster *c, enum note_kind kind, enum code code, const char *su
         va_list args;
 
         if (todo->note_count == TODO_NOTES_MAX)
-                return; /* a step that has more to tell than a screen holds: the first lines are the causes */
+                /* Drop the excess events. The first events of a step are the ones that name the cause. */
+                return;
         struct note *n = &todo->note[todo->note_count++];
         n->kind = kind;
         n->code = code;
         n->epoch = (struct epoch){0};
         text_copy(n->subject, sizeof(n->subject), subject);
-        if (subject[0] == LOCK_MARK) /* they come and go; the edge tells who has them */
+        if (subject[0] == LOCK_MARK) /* Locks change hands often, and haven-core logs their holders itself. */
                 n->kind = NOTE_TRACE;
         va_start(args, format);
         vsnprintf(whole, sizeof(whole), format, args);
         va_end(args);
-        text_copy(n->text, sizeof(n->text), whole); /* cuts between characters */
+        text_copy(n->text, sizeof(n->text), whole); /* truncates at a character boundary */
 }
 
 void note_started(struct cluster *c, uint8_t group, struct epoch epoch)
@@ -176,7 +179,7 @@ const struct cluster_promise *cluster_promise(const struct cluster *c)
         return &c->promise;
 }
 
-/* The ledger's copy of what this node holds and has sealed. */
+/* Updates the values for shared memory, including the epochs that this node holds and has sealed. */
 static void promise_update(struct cluster *c)
 {
         struct cluster_promise *p = &c->promise;
@@ -214,13 +217,33 @@ void cluster_state_to_save(struct cluster *c, struct cluster_state *ret_state, u
         cluster_state_copy(ret_state, &c->state);
         ret_state->voter = c->valid;
         *ret_serial = c->save_serial;
-        /* the state may change while the disk is at work */
+        /* Remember what is being written, because the state may change before the write completes. */
         c->writing.serial = c->save_serial;
         c->writing.term = c->state.term;
         c->writing.vote = c->state.voted_for;
         c->writing.version = c->state.document.version;
 }
 
+/* Brings this node's actions in line with what it knows. The passes are idempotent and do not wait for each
+ * other. Each may run at any time, and usually finds nothing to do.
+ *
+ *     peers_watch        detects which peers are online and which links are late
+ *     pacing_settle      evaluates the measured delays, and schedules reports of them
+ *     memory_settle      reports nodes that cannot write their state
+ *     arbiter_watch      decides whether the arbiter must vote in place of a missing voter
+ *     election_settle    starts, counts and abandons elections
+ *     leader_settle      renews the leader's lease, commits versions, or steps down
+ *     order_settle       applies and completes the commands of this node's operators
+ *     foresee            probes the addresses of groups that may fail over soon
+ *     copies_settle      updates the synchronous set that the primary's node requests
+ *     govern             makes the leader's decisions: the next version of the replicated state
+ *     detach_settle      decides whether the groups of this node need a lease
+ *     tenure_settle      starts and stops groups on this node
+ *     copies_conclude    updates the instructions for the engines of replicated data
+ *     leave_settle       decides whether a node that is shutting down can exit
+ *     membership_settle  decides whether haven-core must restart with renumbered nodes
+ *     arbiter_settle     prepares the request to a strong arbiter
+ *     speak_settle       decides which peers are sent a message */
 static void settle(struct cluster *c)
 {
         peers_watch(c);
@@ -289,7 +312,7 @@ void cluster_init(struct cluster *c, const struct cluster_settings *settings,
         c->leader_heard = start->now;
         c->promise = start->promise;
         if (start->promise.leading)
-                c->promise.last_answer = start->now; /* it led, up to we do not know when (rule 5) */
+                c->promise.last_answer = start->now; /* It was the leader until an unknown time (rule 5). */
         c->next_order = 1;
         memset(c->sent, 0, settings->node_count * sizeof(c->sent[0]));
         for (uint8_t i = 0; i < CLUSTER_NODES_MAX; i++) {
@@ -302,10 +325,11 @@ void cluster_init(struct cluster *c, const struct cluster_settings *settings,
                 group_begin(c, g, (struct tenure){0});
         begin(c, start->now, todo);
         election_resume_term(c, start->promise.term);
-        /* the core before us led: ask to go on at once, nobody else has reason to be elected */
+        /* If the previous haven-core was the leader, start an election at once. No other node has a reason to
+         * replace this one. */
         if (start->promise.leading && c->valid && start->promise.term == c->state.term)
                 c->campaign_due = start->now;
-        else /* by rank: nodes that start together would else all ask at once */
+        else /* Stagger by node index, or nodes that start together would all be candidates at once. */
                 c->campaign_due =
                         instant_add(start->now, span_add(c->timing.election,
                                                          span_times(c->timing.stagger, settings->self)));
@@ -328,10 +352,12 @@ static void notice_pause(struct cluster *c)
         span gap = span_between(c->stepped, c->now);
         char text[SPAN_TEXT];
 
-        /* we are called at every heartbeat; in a gap of two we have not listened, and nobody was silent */
+        /* The state machine runs at least once per heartbeat interval. A gap of more than two intervals means
+         * that this node was not listening, so the gap does not count as silence of the peers. */
         span missed = gap.us > 2 * c->timing.heartbeat.us ? gap : SPAN_ZERO;
         if (timing_asks(&c->timing) && c->pacing.stood_at.us == c->now.us)
-                missed = span_max(missed, c->pacing.stood); /* `dead` is shorter than two heartbeats */
+                /* Here `dead` may be shorter than two heartbeat intervals, so shorter pauses matter too. */
+                missed = span_max(missed, c->pacing.stood);
         if (missed.us)
                 for (uint8_t i = 0; i < c->settings->node_count; i++)
                         c->peer[i].silent_from =
@@ -348,7 +374,8 @@ void cluster_step(struct cluster *c, const struct cluster_event *event, struct t
         begin(c, event->now, ret_todo);
         pacing_wake(c);
         if (event->kind == CLUSTER_EV_COPY) {
-                /* proves its link, and nothing follows from that before the next deadline */
+                /* A duplicate shows only that its link works, which has no consequences before the next
+                 * deadline. */
                 hear_copy(c, event->from, event->link);
                 return;
         }
@@ -437,7 +464,7 @@ bool cluster_holds(const struct cluster *c, uint32_t group)
         return i >= 0 && c->tenure[i].hold != HOLD_NONE;
 }
 
-/* What peers said of groups stays true under the new indices. */
+/* Moves what the peers have reported about each group to the group's new index. */
 static void renumber_facts(struct cluster *c, const struct cluster_settings *next)
 {
         struct group_facts was[CLUSTER_GROUPS_MAX] = {0};
@@ -465,7 +492,7 @@ int cluster_reconfigure(struct cluster *c, const struct cluster_settings *given)
         if (!locks_keep(c, &next))
                 return -EBUSY;
         for (uint8_t i = 0; i < old->group_count; i++) {
-                bool kept = false; /* and runs on as many nodes as it did: on one, or on all */
+                bool kept = false; /* The group still exists, and its `everywhere` setting is unchanged. */
                 for (uint8_t j = 0; j < settings->group_count; j++)
                         kept |= settings->group[j].id == old->group[i].id &&
                                 settings->group[j].everywhere == old->group[i].everywhere;
@@ -473,7 +500,7 @@ int cluster_reconfigure(struct cluster *c, const struct cluster_settings *given)
                         return -EBUSY;
         }
         if (unnamed_runs(c))
-                return -EBUSY; /* one that nobody can name is being let go */
+                return -EBUSY; /* A group that is no longer configured is still being stopped. */
         for (uint8_t i = 0; i < old->group_count; i++) {
                 bool named = false;
                 for (uint8_t j = 0; j < settings->group_count; j++)

@@ -1,17 +1,30 @@
-/* cluster.h - the brain: who is alive, who leads, who may run what.
+/* The cluster state machine, which decides which nodes are online, which node is the leader, and which node
+ * may run each group. haven-core runs it in its event loop, and the simulator (sim/) runs the same code.
  *
- * Pure: no system call, no clock, no allocation, no global. Events with their time go in; what must be done
- * comes out as data. The rules it obeys are those of docs/rules.md, cited by number where the code obeys
- * them; the simulator runs these very files.
+ * The state machine has no side effects: it makes no system calls, reads no clock, allocates no memory and
+ * has no global state. The caller passes in events with their times, and gets back a list of things to do.
+ * The code cites the safety rules of docs/rules.md by number.
  *
- * One turn of the edge:
+ * The caller handles each event as follows:
  *
  *     cluster_step(c, &event, &todo);
- *     write cluster_promise(c) to the ledger                      (rule 5: before anything leaves)
- *     do todo's actions, note its notes, save if todo.save
- *     for each node in todo.speak_to: cluster_speak(c, instant_now(), node, &message) and send it
+ *     write cluster_promise(c) to shared memory, before any message is sent (rule 5)
+ *     carry out todo's actions, log its notes, and save the state if todo.save is set
+ *     for each node in todo.speak_to: call cluster_speak(c, instant_now(), node, &message) and send it
  *     call again with CLUSTER_EV_TIME no later than cluster_deadline(c)
- */
+ *
+ * Terms that are used throughout src/cluster:
+ *
+ *     document    the replicated state (document.h)
+ *     promise     the values in shared memory that survive a restart of haven-core
+ *     tenure      this node's ownership of a group
+ *     note        an entry for the event log
+ *     order       an operator's command
+ *     copies      the data of a group that is replicated to each of the group's nodes
+ *     engine      the database server or other software that replicates such data
+ *     warm part   the resources of a group that may also run on a node that is not the owner
+ *     seal        to record that an epoch has ended and is never started again (rule 12)
+ *     debt        a record that a former owner might still be running a group (rule 14) */
 #pragma once
 
 #include "base/instant.h"
@@ -27,7 +40,7 @@
 
 #define CLUSTER_NODES_MAX  DOCUMENT_NODES_MAX
 #define CLUSTER_GROUPS_MAX DOCUMENT_GROUPS_MAX
-#define CLUSTER_LOCKS_MAX  32 /* at once; they count as groups */
+#define CLUSTER_LOCKS_MAX  32 /* at the same time; locks also count toward CLUSTER_GROUPS_MAX */
 #define CLUSTER_LINKS_MAX  8
 #define CLUSTER_NAME       32
 
@@ -45,102 +58,120 @@ enum cluster_on_failure {
 /* The state in which the leader first records a group. */
 enum cluster_initial { CLUSTER_INITIAL_STARTED, CLUSTER_INITIAL_STOPPED, CLUSTER_INITIAL_MAINTENANCE };
 
+/* The configuration of one group. */
 struct cluster_group {
         char name[CLUSTER_NAME];
         uint32_t id; /* text_id(name) */
         uint8_t node_count;
-        uint8_t node[CLUSTER_NODES_MAX];        /* in order of preference, */
-        uint16_t preference[CLUSTER_NODES_MAX]; /* and by how much, less the node's penalty; in that order */
+        uint8_t node[CLUSTER_NODES_MAX];        /* node indices, in order of preference */
+        uint16_t preference[CLUSTER_NODES_MAX]; /* score of each entry in `node`, before penalties */
         enum cluster_failback failback;
-        span failback_after; /* FAILBACK_LATER */
-        span forgive_after;  /* 0: a failure is remembered until cleared */
-        bool data;           /* exclusive in its data: rules 14 and 15 bind it */
-        bool accept_split;   /* the user took that risk in writing */
-        bool everywhere;     /* runs on all its nodes at once, under no lease (everywhere.c) */
-        bool follows;        /* named another in its `with`: that one's list and failback count */
-        bool lock;           /* the brain's own: no file names it (lock.c) */
-        uint16_t load;       /* what it takes of its node's capacity */
-        int16_t priority;    /* who is asked first where room is scarce */
-        bool copies; /* each of its nodes has a copy of its data (copies.c); not `data`, not everywhere */
-        uint8_t copies_max;      /* for how many others its engine can wait at once; 0: for all */
-        char copies_unit[16];    /* of positions, as in "4096 bytes"; may be empty */
-        uint64_t asynchronous;   /* bit i: the engine never waits for node i (K9) */
+        span failback_after; /* delay for FAILBACK_LATER */
+        span forgive_after;  /* how long a failure record lasts; 0: until `haven clear` */
+        bool data;           /* the group has exclusive data, so rules 14 and 15 apply */
+        bool accept_split;   /* setting `accept-split`: the operator accepts the risk of split brain */
+        bool everywhere;     /* runs on all of its nodes at once, without a lease (everywhere.c) */
+        bool follows;        /* its `with` names another group, whose node list and failback apply */
+        bool lock;           /* a lock, which is in no configuration file (lock.c) */
+        uint16_t load;       /* how much of a node's capacity the group uses */
+        int16_t priority;    /* groups with a higher priority are placed first */
+        /* Each of the group's nodes has a copy of its data (copies.c). Excludes `data` and `everywhere`. */
+        bool copies;
+        uint8_t copies_max;      /* maximum number of synchronous replicas; 0: no limit */
+        char copies_unit[16];    /* unit of replication positions, such as "bytes"; may be empty */
+        uint64_t asynchronous;   /* bit i: the primary never waits for node i (K9) */
         uint64_t never_promoted; /* bit i: only an operator promotes node i (K10); includes `asynchronous` */
         bool strict;             /* no write is acknowledged without a replica (K11) */
         enum cluster_initial initial;
         enum cluster_on_failure on_failure;
         bool migrates; /* a switchover is a live migration, if possible (migration.c) */
         bool fences_after_stop_failure;
-        uint8_t instances; /* with `everywhere`: it runs on at most this many nodes (instances.c); 0: on all */
-        /* bit i: group i of the settings. Each the same seen from both sides, but for `after`. */
-        uint64_t with;    /* all that are joined to it, itself too or not; never one that runs everywhere */
-        uint64_t apart;   /* never on one node with it */
-        uint64_t after;   /* they start before it, and stop after it */
-        uint64_t company; /* run everywhere, and it goes only where they have not failed */
-        uint64_t
-                restart_with; /* a subset of `after`: it is restarted when they restart or move (restart_with.c) */
+        uint8_t instances; /* with `everywhere`: maximum number of nodes (instances.c); 0: no limit */
+        /* The remaining fields are masks of group indices. `with` and `apart` are symmetric. */
+        uint64_t with;  /* the groups on the same node, perhaps including this one; never `everywhere` ones */
+        uint64_t apart; /* groups that never run on the same node as this group */
+        uint64_t after; /* groups that start before this group and stop after it */
+        /* Groups that run everywhere and that this group needs. This group avoids the nodes on which any of
+         * them has failed. */
+        uint64_t company;
+        /* A subset of `after`. This group is restarted when one of these groups restarts or moves
+         * (restart_with.c). */
+        uint64_t restart_with;
 };
 
 enum cluster_arbiter { CLUSTER_ARBITER_ABSENT, CLUSTER_ARBITER_WEAK, CLUSTER_ARBITER_STRONG };
 
+/* The parts of the configuration that the state machine needs. Nodes and groups are identified by their
+ * indices. */
 struct cluster_settings {
         uint8_t self;
         uint8_t node_count;
         char node_name[CLUSTER_NODES_MAX][CLUSTER_NAME];
         uint32_t node_id[CLUSTER_NODES_MAX];  /* text_id(node_name) */
-        uint32_t capacity[CLUSTER_NODES_MAX]; /* 0: without limit */
+        uint32_t capacity[CLUSTER_NODES_MAX]; /* 0: no limit */
         uint64_t initial_standby; /* bit i: node i is in standby when the leader first records it */
         uint8_t link_count;
         struct timing timing;
-        span pace_round; /* heartbeat and dead are chosen by how late things come (pace.h), `timing` is where
-                              that begins, and the worst of so long counts: PACE_ROUND; 0: `timing` it is */
-        span pace_least; /* then `dead` becomes no shorter than this */
-        bool pace_unasked; /* the file names no times: they are chosen only in a cluster that was founded so, and while
-                              all nodes take part */
-        span warn;         /* silence of a link worth a warning */
-        span ungated_wait; /* rule 29: an unproven owner may go on answering so long after its lease; 0: no */
-        span start_wait;   /* weak arbiter: how long a starting node waits for the others */
-        uint32_t members;  /* digest of the file's nodes: of the cluster, if this file founds it */
+        /* With automatic tuning of `heartbeat` and `dead` (pace.h), the length of a measurement round,
+         * normally PACE_ROUND; `timing` then holds the initial values. 0: no tuning, and `timing` applies. */
+        span pace_round;
+        span pace_least; /* lower limit for `dead` with automatic tuning */
+        /* The configuration file sets no timing. The timing is then tuned only if the cluster was created
+         * with such a file, and only while all nodes take part in the tuning. */
+        bool pace_unasked;
+        span warn; /* a link that is silent for this long is reported as late */
+        /* How long after the end of its lease a former owner might still answer for a virtual IP, if it has
+         * not confirmed the stop (rule 29). 0: a failover does not wait for this. */
+        span ungated_wait;
+        span start_wait; /* how long a starting node waits for peers that it has never heard */
+        /* Digest of the node names and the arbiter type in the configuration file. It identifies the cluster
+         * if this node creates the cluster. */
+        uint32_t members;
         uint64_t config;
-        uint8_t feature_level;        /* 0: the release's; the simulator mixes releases */
-        enum cluster_arbiter arbiter; /* counts where voters are even in number */
-        bool arbiter_forgets;         /* strong, and keeps no document: fence */
-        uint32_t arbiter_id;          /* digest of which one it is */
-        span arbiter_dead;            /* strong: D of its own, if longer than the nodes' (disk); 0: no */
-        uint64_t vacant;              /* bit i: the file has no node i (any more) */
-        uint64_t fenceable;           /* bit i: a device can power node i off */
+        uint8_t feature_level;        /* 0: that of this release; the simulator sets it to mix releases */
+        enum cluster_arbiter arbiter; /* has a vote only while the number of voters is even */
+        bool arbiter_forgets;         /* a strong arbiter that does not store the replicated state (fence) */
+        uint32_t arbiter_id;          /* digest that identifies the arbiter */
+        span arbiter_dead;            /* a strong arbiter's own, longer failure timeout (disk); 0: none */
+        uint64_t vacant;              /* bit i: index i belongs to no node in the configuration file */
+        uint64_t fenceable;           /* bit i: a fence device can power off node i */
         uint64_t unfencing;           /* bit i: node i must be unfenced before it uses exclusive data */
-        span fence_delay[CLUSTER_NODES_MAX]; /* weak arbiter: between two who power each other off */
+        span fence_delay[CLUSTER_NODES_MAX]; /* with a weak arbiter: the delay that decides a fence race */
         uint8_t group_count;
         struct cluster_group group[CLUSTER_GROUPS_MAX];
 };
 
-/* What the owner of copies has asked for, and made its engine wait for (K6). */
+/* What the primary's node has requested from the leader, and which replicas it has told the engine to wait
+ * for (K6). */
 struct copies_promise {
-        uint64_t asked; /* the whole set, as in struct copy */
-        uint64_t wait;  /* without whose confirmation the engine may acknowledge nothing */
+        uint64_t asked; /* the requested synchronous set, as in struct copy */
+        uint64_t wait;  /* replicas that must confirm each write before it is acknowledged */
         uint32_t serial;
 };
 
-/* What stands in the ledger and outlives the core (rule 5). */
+/* The state of one group in shared memory, which survives a restart of haven-core (rule 5). */
 struct cluster_tenure {
         uint32_t group;
         enum hold_state hold;
         struct epoch epoch;
         struct epoch sealed;
-        struct copies_promise copies; /* made under `epoch`; zero if the group has none */
-        bool goes_on;                 /* STARTING, but it had started under the core before */
-        char lock[CLUSTER_NAME];      /* its name, with LOCK_MARK; "" it is a group */
+        struct copies_promise copies; /* belongs to `epoch`; zero without replicated data */
+        bool goes_on;            /* HOLD_STARTING, but the group had started under the previous haven-core */
+        char lock[CLUSTER_NAME]; /* the lock's name, with LOCK_MARK; "" for a group */
 };
 
+/* The values that the caller keeps in shared memory, so that a restarted haven-core does not contradict the
+ * messages that this node has sent (rule 5). */
 struct cluster_promise {
         uint32_t term;
-        instant last_answer; /* when this node last answered a leader, led, or started */
+        instant last_answer; /* when this node last acknowledged a leader, was the leader, or started */
         bool leading;
         instant lease_end;
         bool detached;  /* rule 39: what is held needs no lease */
-        uint64_t heard; /* bit i: node i was heard since the supervisor started */
-        bool abreast;   /* nobody can have gone on without this node since it had the newest document (K3) */
+        uint64_t heard; /* bit i: a message from node i has arrived since the supervisor started */
+        /* This node knows that its replicated state is the newest: no other node can have continued without
+         * it (K3). */
+        bool abreast;
         uint8_t tenure_count;
         struct cluster_tenure tenure[CLUSTER_GROUPS_MAX];
 };
@@ -151,101 +182,115 @@ static inline instant cluster_promise_deadline(const struct cluster_promise *p)
         return p->detached ? INSTANT_NEVER : p->lease_end;
 }
 
-/* What stands on disk. */
+/* The persistent state, which the caller keeps in the state file. */
 struct cluster_state {
-        bool voter; /* false while a node without history waits to be readmitted (rule 6) */
+        bool voter; /* false while a node that has lost its state waits to be readmitted (rule 6) */
         uint32_t term;
-        uint8_t voted_for; /* NODE_NONE */
+        uint8_t voted_for; /* the vote in `term`; NODE_NONE: not cast */
         struct document document;
         struct version committed;
-        struct arbiter_memory told; /* by a strong arbiter */
+        struct arbiter_memory told; /* what a strong arbiter has reported as stored */
 };
 
-/* As document_copy(). */
+/* Copies the state, skipping the unused parts of the replicated state as document_copy() does. */
 void cluster_state_copy(struct cluster_state *to, const struct cluster_state *from);
 
 struct cluster_start {
         struct incarnation incarnation;
-        bool state_valid;           /* else: no vote until readmitted (rule 6) */
-        struct cluster_state state; /* empty if not valid */
-        bool first_core;            /* of this supervisor: nothing was promised or held since it started */
-        struct cluster_promise
-                promise; /* from the ledger; of a first core: last_answer = start of the supervisor */
+        bool state_valid;           /* false: the node has no vote until it is readmitted (rule 6) */
+        struct cluster_state state; /* empty unless `state_valid` */
+        bool first_core; /* first haven-core of this supervisor, so nothing has been promised or started */
+        /* Read from shared memory. For the first haven-core, `last_answer` is the start time of the
+         * supervisor. */
+        struct cluster_promise promise;
         instant now;
 };
 
 enum cluster_event_kind {
-        CLUSTER_EV_TIME,    /* nothing but the time */
-        CLUSTER_EV_MESSAGE, /* the first copy of a message that opened its seal */
-        CLUSTER_EV_COPY,    /* another copy of it, on another link: proves that link */
-        CLUSTER_EV_SAVED,   /* what cluster_state_to_save() gave under `serial` is on disk */
-        CLUSTER_EV_UNSAVED, /* it could not be written: `error`; the caller tries again by itself */
-        CLUSTER_EV_WARMED,  /* group results, with the epoch they belong to */
+        CLUSTER_EV_TIME,    /* only time has passed */
+        CLUSTER_EV_MESSAGE, /* the first copy of an authenticated message has arrived */
+        CLUSTER_EV_COPY,    /* a duplicate has arrived on another link, so that link works */
+        CLUSTER_EV_SAVED,   /* the state that cluster_state_to_save() returned with `serial` is on disk */
+        CLUSTER_EV_UNSAVED, /* saving failed with `error`; the caller retries on its own */
+        /* This event and the following ones report results for a group, with the epoch to which they
+         * belong. */
+        CLUSTER_EV_WARMED,
         CLUSTER_EV_STARTED,
-        CLUSTER_EV_START_FAILED, /* and everything of it was stopped again */
-        CLUSTER_EV_REFUSED,      /* not started: somebody else answers for its address; nothing of it runs */
-        CLUSTER_EV_RELEASED,     /* all that is exclusive is gone; the warm part may still stop */
+        CLUSTER_EV_START_FAILED, /* all resources of the group have been stopped again */
+        CLUSTER_EV_REFUSED,  /* not started, because another host uses the group's address; nothing runs */
+        CLUSTER_EV_RELEASED, /* the exclusive part has stopped; the warm part may still be stopping */
         CLUSTER_EV_STOPPED,
         CLUSTER_EV_STOP_FAILED,
-        CLUSTER_EV_FAILED, /* started, broke, cannot be mended in place */
-        CLUSTER_EV_FIT,    /* `yes`: this node can serve the group; else others are better for it, or it is
-                                `unable` */
+        CLUSTER_EV_FAILED, /* the running group has failed and cannot be recovered on this node */
+        /* `yes`: this node is eligible for the group. Otherwise the node is degraded, so that other nodes are
+         * preferred, or it is `unable` to run the group. */
+        CLUSTER_EV_FIT,
         CLUSTER_EV_RESTARTING, /* `yes`: this node is restarting resources of the started group */
-        CLUSTER_EV_MIGRATED, /* the end of an ACTION_MIGRATE_*. Not `yes`: it failed; on the source, the resource is still running */
-        CLUSTER_EV_MIGRATION_LOST, /* on the source: the resource may be gone, and must not be started again here */
-        CLUSTER_EV_ARBITER,        /* answer to todo.question */
-        CLUSTER_EV_ORDER,          /* from an operator on this node */
-        CLUSTER_EV_LEAVE,          /* give everything away, then end */
-        CLUSTER_EV_DETACH,         /* end, and leave the groups running (detach.h) */
-        CLUSTER_EV_FENCED,   /* the end of ACTION_FENCE: `yes`: node is off, a query of its power confirmed it
-                              */
-        CLUSTER_EV_PENALTY,  /* `penalty`: by so much this node is less preferred by all groups */
-        CLUSTER_EV_WATCHDOG, /* ours is armed: `wait` as in struct message; 0: it is not */
+        /* An ACTION_MIGRATE_* has ended, and `yes` means success. After a failure on the source, the resource
+         * is still running there. */
+        CLUSTER_EV_MIGRATED,
+        /* On the source of a live migration: the resource may be gone, and must not be restarted here. */
+        CLUSTER_EV_MIGRATION_LOST,
+        CLUSTER_EV_ARBITER,  /* the reply to todo.question */
+        CLUSTER_EV_ORDER,    /* a command from an operator on this node */
+        CLUSTER_EV_LEAVE,    /* havend is stopping: hand over all groups, then exit */
+        CLUSTER_EV_DETACH,   /* end, and leave the groups running (detach.h) */
+        CLUSTER_EV_FENCED,   /* ACTION_FENCE has ended; `yes`: a status query confirmed that `node` is off */
+        CLUSTER_EV_PENALTY,  /* `penalty`: how much this node's score is lowered for all groups */
+        CLUSTER_EV_WATCHDOG, /* `wait`: as `watchdog` in struct message; 0: the watchdog is not armed */
         CLUSTER_EV_STORAGE,  /* `yes`: this node has access to the storage that fencing protects */
-        /* of a group with copies, on each of its nodes: */
-        CLUSTER_EV_COPY_STATE, /* `copy`, `position`: what this node has of its data */
-        CLUSTER_EV_COPIES,     /* `seen`, `epoch`: of the engine that leads here, when something changed and
-                                  each second */
-        CLUSTER_EV_ENDED, /* the engine that led under `epoch` has ended, or did not come to lead: a stop is
-                             asked for, as after FAILED, but nobody is blamed and no `clear` is needed (K5);
-                             of a lock: its program gives it back */
-        CLUSTER_EV_LOCK, /* `text`: a lock's name, with LOCK_MARK; `yes`: a program here wants it, or has it */
+        /* The next three events concern groups with replicated data. */
+        CLUSTER_EV_COPY_STATE, /* `copy`, `position`: the state of this node's copy of the data */
+        /* `seen`, `epoch`: a report from the primary on this node, sent after each change and once a
+         * second. */
+        CLUSTER_EV_COPIES,
+        /* The primary of `epoch` has exited, or could not be promoted. The group is stopped as after
+         * CLUSTER_EV_FAILED, but no failure is recorded, so `haven clear` is not needed (K5). For a lock: the
+         * program has released it. */
+        CLUSTER_EV_ENDED,
+        /* `text` is the name of a lock, with LOCK_MARK. `yes`: a program on this node requests or holds the
+         * lock. */
+        CLUSTER_EV_LOCK,
 };
 
-/* How the followers of an engine that leads here stand. Masks of nodes, never this one. */
+/* The state of the replicas, as reported by the primary on this node. The masks have one bit per node, and
+ * never include this node. */
 struct copies_seen {
-        uint32_t revision; /* of the struct cluster_copies that the engine obeyed when this was so */
-        uint64_t waits;    /* without whose confirmation it acknowledges nothing, in force then */
-        uint64_t complete; /* of `waits`: have confirmed all that the owner had when it began to wait for them
-                            */
-        uint64_t answers;  /* follow, and have lately confirmed something, or had nothing to confirm */
+        uint32_t revision; /* of the struct cluster_copies that the engine had applied at the time */
+        uint64_t waits;    /* replicas that had to confirm each write at that time */
+        /* The replicas in `waits` that have confirmed everything that the primary had when it began to wait
+         * for them. */
+        uint64_t complete;
+        /* connected replicas that have confirmed a write recently, or had none to confirm */
+        uint64_t answers;
 };
 
+/* An input for cluster_step(). Names in capitals are the CLUSTER_EV_* types that use the field. */
 struct cluster_event {
         enum cluster_event_kind kind;
-        instant now; /* read after whatever the event reports had happened (rule 19) */
+        instant now; /* read from the clock after the reported event happened (rule 19) */
         const struct message *message;
         uint8_t from; /* COPY */
         uint8_t link; /* MESSAGE, COPY */
         uint32_t serial;
         uint8_t error; /* UNSAVED: errno */
         uint8_t group; /* index into settings.group */
-        uint32_t lock; /* text_id of a lock's name with its mark, in the place of `group`; 0: it is no lock */
+        uint32_t lock; /* for a lock: text_id() of its name with LOCK_MARK, used instead of `group`; else 0 */
         struct epoch epoch;
-        bool yes;      /* FIT; FENCED; ARBITER, weak */
-        bool unable;   /* FIT, not `yes`: a carrier, an interface or an address of its own is missing, */
-        bool files;    /* or files that it has to have before */
-        instant asked; /* ARBITER: read before anything of the question left (rules 21, 24) */
-        const struct arbiter_answer
-                *arbiter; /* ARBITER, strong; NULL: nothing came from it, `text` says why */
+        bool yes;      /* FIT, FENCED, ARBITER (weak), and others as described above */
+        bool unable;   /* FIT without `yes`: a carrier, an interface or the node's own address is missing */
+        bool files;    /* FIT without `yes`: the node lacks files that it needs first */
+        instant asked; /* ARBITER: read before any part of the request was sent (rules 21 and 24) */
+        /* ARBITER (strong): the reply, or NULL if none arrived, in which case `text` gives the reason. */
+        const struct arbiter_answer *arbiter;
         struct order order;
         uint8_t node;            /* FENCED */
         uint16_t penalty;        /* PENALTY */
         span wait;               /* WATCHDOG */
         enum copy_state copy;    /* COPY_STATE */
-        uint64_t position;       /* COPY_STATE; 0: not known */
+        uint64_t position;       /* COPY_STATE; 0: unknown */
         struct copies_seen seen; /* COPIES */
-        const char *text;        /* why, for people; may be NULL */
+        const char *text;        /* explanation for operators; may be NULL */
 };
 
 enum cluster_action_kind {
@@ -254,26 +299,27 @@ enum cluster_action_kind {
         ACTION_STOP,
         ACTION_ADOPT,
         ACTION_ANNOUNCE,
-        ACTION_ASK,         /* whether somebody answers for its addresses: it may have to be taken soon */
-        ACTION_ASK_NO_MORE, /* its owner is heard again */
-        ACTION_MIGRATE_PREPARE, /* hold the group, and check that the resource could run here; `node` is the source */
+        ACTION_ASK,         /* probe whether another host uses the group's addresses, ahead of a failover */
+        ACTION_ASK_NO_MORE, /* cancel ACTION_ASK, because the owner is responding again */
+        /* Hold the group, and check that the resource could run on this node. `node` is the source. */
+        ACTION_MIGRATE_PREPARE,
         ACTION_MIGRATE_TO,
-        ACTION_MIGRATE_ABORT, /* end ACTION_MIGRATE_TO, also that of an earlier core */
+        ACTION_MIGRATE_ABORT, /* abort ACTION_MIGRATE_TO, even if an earlier haven-core began it */
         ACTION_MIGRATE_FROM,
-        ACTION_STOP_LATER, /* the group's release has begun, but nothing is stopped before ACTION_STOP */
-        ACTION_FENCE       /* power `node` off, and make sure; its end is CLUSTER_EV_FENCED */
+        ACTION_STOP_LATER, /* the release of the group has begun, but nothing stops before ACTION_STOP */
+        ACTION_FENCE       /* power off `node` and verify it; the result is CLUSTER_EV_FENCED */
 };
 
 struct cluster_action {
         enum cluster_action_kind kind;
         uint8_t group;
         uint8_t node;  /* FENCE, MIGRATE_* */
-        uint32_t lock; /* the group is a lock, of this id; 0: it is none */
+        uint32_t lock; /* the lock's ID if the group is a lock; otherwise 0 */
         struct epoch epoch;
-        bool probe; /* START: nothing proves that the old owner let go: ask the network first */
+        bool probe; /* START: the old owner has not confirmed its stop, so probe the addresses first */
 };
 
-/* Kinds of what is worth telling. Each has a name that scripts may rely on. */
+/* The types of logged events. Each type has a stable name that scripts may rely on. */
 enum note_kind {
         NOTE_TRACE, /* log only */
         NOTE_NODE_UP,
@@ -296,8 +342,8 @@ enum note_kind {
         NOTE_FENCE,
         NOTE_DISK_DOWN, /* a node cannot write its state */
         NOTE_DISK_UP,
-        NOTE_COPIES, /* whose copy of a group's data is current */
-        NOTE_TIMING, /* heartbeat and dead change by themselves */
+        NOTE_COPIES, /* which nodes have up-to-date data for a group */
+        NOTE_TIMING, /* automatic tuning has changed `heartbeat` and `dead` */
 };
 const char *note_kind_name(enum note_kind kind);
 
@@ -314,19 +360,20 @@ struct note {
 #define TODO_ACTIONS_MAX (2 * CLUSTER_GROUPS_MAX + CLUSTER_NODES_MAX)
 #define TODO_ORDERS_MAX  4
 
+/* The result of an operator's command. */
 enum order_error {
         ORDER_DONE,
-        ORDER_NO_LEADER,    /* nobody leads, or the leader did not answer in time */
+        ORDER_NO_LEADER,    /* there is no leader, or the leader did not reply in time */
         ORDER_UNKNOWN,      /* the leader does not know that group or node */
-        ORDER_NOT_POSSIBLE, /* e.g. the node is not in the group's list or not online */
-        ORDER_BUSY,         /* too many orders at once */
-        ORDER_ALIVE,        /* it is heard, so it is not off */
-        ORDER_NO_DEVICE,    /* nothing can power that node off */
-        ORDER_SELF,         /* the leader does not power itself off */
-        ORDER_SERVED,       /* a current copy has the group: no loss is to be accepted */
-        ORDER_EARLIER,      /* a node still runs a haven that does not know of it */
-        ORDER_NO_DATA,      /* that node has no data of the group */
-        ORDER_FREE,         /* nobody has that lock */
+        ORDER_NOT_POSSIBLE, /* for example, the node is offline or not in the group's list */
+        ORDER_BUSY,         /* too many commands are pending */
+        ORDER_ALIVE,        /* the node sends heartbeats, so it is not off */
+        ORDER_NO_DEVICE,    /* no fence device can power off that node */
+        ORDER_SELF,         /* the leader cannot fence itself */
+        ORDER_SERVED,       /* the group runs on up-to-date data, so there is no loss to accept */
+        ORDER_EARLIER,      /* a node runs an older release that does not support the command */
+        ORDER_NO_DATA,      /* that node has no data for the group */
+        ORDER_FREE,         /* no program holds that lock */
 };
 
 struct order_done {
@@ -334,15 +381,18 @@ struct order_done {
         enum order_error error;
 };
 
+/* The output of one step: what the caller must do. The top of this file gives the order. */
 struct todo {
-        uint64_t speak_to; /* bit i: node i must hear from us now */
-        bool save;         /* cluster_state_to_save() has news */
-        bool exit;         /* after speaking: this node has left */
-        bool rearrange;    /* the document on disk numbers nodes otherwise, or more: a core with settings
-                              made by it is to follow this one */
-        struct arbiter_question
-                question; /* for the arbiter, after the ledger is written; ARBITER_NOTHING: none. A weak one
-                             (ping, none) is asked only whether it sees what we see, whatever the kind */
+        uint64_t speak_to; /* bit i: a message must be sent to node i now */
+        bool save;         /* the persistent state has changed; see cluster_state_to_save() */
+        bool exit;         /* this node has left the cluster: exit after sending the messages */
+        /* The replicated state on disk numbers the nodes differently than the settings, or has more nodes.
+         * haven-core must be restarted with settings that use this numbering. */
+        bool rearrange;
+        /* The request to send to the arbiter after shared memory has been updated; ARBITER_NOTHING: none. A
+         * weak arbiter (ping, none) ignores the type of the request, and only reports whether it supports
+         * this node. */
+        struct arbiter_question question;
         uint8_t action_count;
         struct cluster_action action[TODO_ACTIONS_MAX];
         uint8_t note_count;
@@ -351,35 +401,41 @@ struct todo {
         struct order_done order[TODO_ORDERS_MAX];
 };
 
-struct cluster; /* plain memory of cluster_size() bytes, given by the caller */
+struct cluster; /* opaque; the caller provides cluster_size() bytes */
 
 size_t cluster_size(void);
-/* `settings` must stay valid and unchanged until cluster_reconfigure(). Fills `todo` with what the ledger
- * demands (adopting what runs, ending what was being released). */
+/* Initializes the state machine with a copy of `settings`. Fills `todo` with the actions that the shared
+ * memory state requires: adopting the groups that are running, and completing the stops that had begun. */
 void cluster_init(struct cluster *c, const struct cluster_settings *settings,
                   const struct cluster_start *start, struct todo *todo);
+/* Processes one event, and overwrites *ret_todo with what the caller must do. */
 void cluster_step(struct cluster *c, const struct cluster_event *event, struct todo *ret_todo);
 
-/* When CLUSTER_EV_TIME is wanted at the latest. */
+/* Returns the latest time at which the caller must deliver CLUSTER_EV_TIME. */
 instant cluster_deadline(const struct cluster *c);
 
-/* The message to `to`, as of `now`, which must be read just before (rule 19). Numbers it. */
+/* Builds the message to node `to` and assigns its sequence number. `now` must be read from the clock just
+ * before the call (rule 19). */
 void cluster_speak(struct cluster *c, instant now, uint8_t to, struct message *ret_message);
 
-/* For the ledger; valid until the next step. */
+/* Returns the values to write to shared memory. They are valid until the next step. */
 const struct cluster_promise *cluster_promise(const struct cluster *c);
 
-/* What to write to disk now; answer with CLUSTER_EV_SAVED and *ret_serial when it is there, or ask again
- * later if it could not be written. One write at a time. */
+/* Returns the state to write to disk now. When it is on disk, the caller delivers CLUSTER_EV_SAVED with
+ * *ret_serial. If the write fails, the caller delivers CLUSTER_EV_UNSAVED and calls this function again
+ * later. Only one write may be in progress at a time. */
 void cluster_state_to_save(struct cluster *c, struct cluster_state *ret_state, uint32_t *ret_serial);
 
-/* New settings with the same members and timing. Groups are matched by id; one that is held must still be
- * there
- * (-EBUSY: the caller refuses the reload and names cluster_holds()). */
+/* Replaces the settings, which must have the same `node_count` and `self`. Groups are matched by ID. Returns
+ * 0, or -EBUSY without changing anything in these cases, in which the caller must reject the reload:
+ *  - A group that this node holds is removed, or its `everywhere` setting changes.
+ *  - A group that was removed earlier is still being stopped (unnamed.c).
+ *  - The existing locks do not fit next to the new groups, or one of them has the ID of a new group. */
 int cluster_reconfigure(struct cluster *c, const struct cluster_settings *settings);
+/* Returns whether any part of the group with this ID (not index) may be running on this node. */
 bool cluster_holds(const struct cluster *c, uint32_t group);
 
-/* --- what is known, for status and explain --- */
+/* --- Queries for `haven status` and `haven explain` --- */
 
 enum node_state { NODE_ONLINE, NODE_STANDBY, NODE_OFFLINE, NODE_LEAVING };
 enum link_state { LINK_UP, LINK_LATE, LINK_ONE_WAY_IN, LINK_ONE_WAY_OUT, LINK_DOWN };
@@ -404,124 +460,139 @@ struct state_reason {
 };
 enum node_state cluster_node_status(const struct cluster *c, uint8_t node, instant now,
                                     struct state_reason *ret_reason);
-/* Unlike cluster_group(), this does not report a group as starting while the quorum is missing. */
+/* Returns the state of the group and the reason for it. Unlike cluster_group(), this function does not report
+ * a group as starting while there is no quorum. */
 enum group_state cluster_group_status(const struct cluster *c, uint8_t group, instant now,
                                       struct state_reason *ret_reason);
-/* Whether the node can run the group, and if not, why. Returns the code and fills `text`. */
+/* Returns a code for whether the node can run the group, and writes the explanation to `text`. */
 enum code cluster_eligibility(const struct cluster *c, uint8_t group, uint8_t node, char *text, size_t size);
-/* The cause of the group's last failure on this node, or "" if this core has seen none. */
+/* Returns the cause of the group's last failure on this node, or "" if this haven-core has seen none. */
 const char *cluster_failure(const struct cluster *c, uint8_t group);
 
 enum node_state cluster_node(const struct cluster *c, uint8_t node, instant now, char *text, size_t size);
+/* Returns the state of a link to `node`. *ret_silent is the time since the last message on the link, and is
+ * negative if none has arrived. */
 enum link_state cluster_link(const struct cluster *c, uint8_t node, uint8_t link, instant now,
                              span *ret_silent);
 enum group_state cluster_group(const struct cluster *c, uint8_t group, instant now, char *text, size_t size);
-/* Of a group that runs everywhere: its state on that node. */
+/* Returns the state on `node` of a group that runs everywhere. */
 enum group_state cluster_group_on(const struct cluster *c, uint8_t group, uint8_t node, instant now);
-/* Whether a group with the setting `instances` has enough of them without this idle node. */
+/* Returns whether a group with the setting `instances` has enough instances without this idle node. */
 bool cluster_is_spare(const struct cluster *c, uint8_t group, uint8_t node);
-/* Whether a live migration may have taken the resource to another node, so that this node must not restart it. */
+/* Returns whether a live migration may have taken the resource to another node, so that this node must not
+ * restart it. */
 bool cluster_may_run_elsewhere(const struct cluster *c, uint8_t group);
-/* What CLUSTER_EV_RESTARTING last said. */
+/* Returns the value of the last CLUSTER_EV_RESTARTING for the group. */
 bool cluster_restarting(const struct cluster *c, uint8_t group);
-/* What the engine of a group with copies is to do on this node, leading or not. To be read after each step;
- * what differs is passed on to the engine whole. */
+/* The instructions for the engine of a group with replicated data on this node, whether it is the primary or
+ * a replica. The caller reads them after each step, and passes the whole structure to the engine if it has
+ * changed. */
 struct cluster_copies {
-        uint32_t revision; /* grows when anything here changes; 0: nothing is known yet */
-        uint64_t current; /* the set, as committed; 0: none yet. With `epoch` and `serial` it is what the mark
-                             says */
+        uint32_t revision; /* increases with every change; 0: no instructions yet */
+        /* The committed synchronous set; 0: none yet. Together with `epoch` and `serial`, it forms the marker
+         * that is stored with the data. */
+        uint64_t current;
         struct epoch epoch;
         uint32_t serial;
-        struct version version;  /* of the document that said so first: who has followed by one follows by no
-                                    older one,  though the node's state was restored from a backup */
-        bool mark;               /* this node is in it: its data may bear the mark (K7) */
-        enum copies_begin begin; /* of an engine that is to lead here */
-        uint8_t follow; /* whose engine this one follows unless it leads; NODE_NONE: nobody's, as long as
-                           the group is held here */
-        /* Of an engine that leads here. It acknowledges nothing without the confirmation of each node in
-         * `wait`, from its first write on (K4). Only for those in `may_join`, which are in `wait` too, it
-         * begins to wait when they are near, and goes on until `wait` does not name them: it leaves out
-         * nobody by itself (K1, K2). */
+        /* The version of the replicated state in which these instructions first applied. A replica that has
+         * chosen its primary by one version ignores older versions, even if the node's state was restored
+         * from a backup (K8). */
+        struct version version;
+        bool mark; /* this node is in the synchronous set, and its data may receive the marker (K7) */
+        enum copies_begin begin; /* the data with which a primary on this node starts */
+        /* The node to replicate from. NODE_NONE: none, as is always the case while this node holds the
+         * group. */
+        uint8_t follow;
+        /* For a primary on this node. From its first write on, the primary acknowledges a write only after
+         * every node in `wait` has confirmed it (K4). The exception is the nodes in `may_join`, a subset of
+         * `wait`: the primary begins to wait for such a node once the node has nearly caught up. It then
+         * keeps waiting until the node is no longer in `wait`, and never drops a replica on its own (K1,
+         * K2). */
         uint64_t wait;
         uint64_t may_join;
-        bool strict;           /* while the engine waits for no node, it acknowledges nothing (K11) */
+        bool strict;           /* without a synchronous replica, the primary acknowledges nothing (K11) */
         uint64_t asynchronous; /* the asynchronous nodes that have left `current` (K9) */
 };
 struct cluster_copies cluster_copies(const struct cluster *c, uint8_t group);
-/* What the node said last of its copy; of this one: what is. */
+/* Returns what the node last reported about its copy of the data. For this node, returns the current
+ * state. */
 struct copy cluster_copy_on(const struct cluster *c, uint8_t group, uint8_t node);
-/* Groups and locks: those of the settings first, then the locks that there are. */
+/* Returns the number of groups and locks. The configured groups have the lowest indices, and the locks
+ * follow. */
 uint8_t cluster_group_count(const struct cluster *c);
 struct cluster_lock {
-        char name[CLUSTER_NAME]; /* without its mark */
-        uint8_t owner;           /* NODE_NONE: nobody */
-        bool held;               /* it has it, or lets go of it; else it is on its way there */
+        char name[CLUSTER_NAME]; /* without LOCK_MARK */
+        uint8_t owner;           /* NODE_NONE: none */
+        bool held; /* the owner holds or is releasing the lock; false: it has not acquired it yet */
         struct epoch epoch;
-        uint64_t waiting; /* bit i: a program on node i asks for it */
+        uint64_t waiting; /* bit i: a program on node i requests the lock */
 };
-/* False: it is no lock, or in no document yet. */
+/* Describes the lock with index `group`. Returns false if that is not a lock, or if the lock is not in the
+ * replicated state yet. */
 bool cluster_lock(const struct cluster *c, uint8_t group, struct cluster_lock *ret_lock);
-/* Whether nobody can have a lock of that name (with its mark) now, and why. */
+/* Returns true, with the reason in `text`, if a lock with this name (including LOCK_MARK) cannot be granted
+ * now. */
 bool cluster_lock_refused(const struct cluster *c, const char *name, char *text, size_t size);
-struct timing cluster_timing(const struct cluster *c); /* in force, whatever the file says */
-/* What the cluster's own choice of `dead` rests on. */
+struct timing cluster_timing(const struct cluster *c); /* in effect; may differ from the settings */
+/* The measurements on which the automatic tuning of `dead` is based. */
 struct cluster_pace {
-        bool chosen; /* false: files name it, and the rest says nothing */
+        bool chosen; /* false: the timing is not tuned, and the other fields are meaningless */
         span least;
-        span needs;   /* `dead` as it can become by itself, */
-        span without; /* and if it were not for the worst thing that came late: */
-        uint8_t at;   /* the node that noted it */
+        span needs;   /* the shortest `dead` that the measured delays allow */
+        span without; /* the same, if the worst source of delay were removed */
+        uint8_t at;   /* the node that measured the worst delay */
         struct pace_view worst;
 };
 struct cluster_pace cluster_pace(const struct cluster *c);
 const struct document *cluster_document(const struct cluster *c);
-struct version cluster_committed(const struct cluster *c); /* the newest that this node knows to be */
-uint8_t cluster_leader(const struct cluster *c);           /* NODE_NONE */
+struct version cluster_committed(const struct cluster *c); /* the newest version known to be committed */
+uint8_t cluster_leader(const struct cluster *c);           /* NODE_NONE: no leader is known */
 uint32_t cluster_term(const struct cluster *c);
 bool cluster_has_lease(const struct cluster *c, instant now);
 struct incarnation cluster_incarnation(const struct cluster *c, uint8_t node);
-/* What the fence arbiter judges another node by. */
+/* What the fence arbiter needs to know about the peer. */
 struct cluster_sight {
-        bool met;            /* heard since the supervisor started, by whichever of its cores */
-        instant heard;       /* when anything of it was last, by this core; LONG_AGO: not yet */
-        instant silent_from; /* since when this core has listened to it in vain */
-        bool voteless; /* it has left in order, or is heard to have no valid state or to be unable to write
-                          it: it votes for nobody and
-                          leads nothing, as if it were off */
+        bool met;            /* a message from the peer has arrived since this node's supervisor started */
+        instant heard;       /* when this haven-core last received a message from it; LONG_AGO: never */
+        instant silent_from; /* start of the peer's silence, not counting pauses of this node */
+        /* The peer has left the cluster cleanly, or reports that its state is invalid or cannot be written.
+         * It can neither vote nor be elected, so the arbiter treats it as if it were off. */
+        bool voteless;
 };
 struct cluster_sight cluster_sight(const struct cluster *c, uint8_t node);
-enum fence_state { FENCE_NONE, FENCE_RUNNING, FENCE_OFF /* powered off for certain, and not back */ };
+enum fence_state { FENCE_NONE, FENCE_RUNNING, FENCE_OFF /* confirmed off, and not back yet */ };
 enum fence_state cluster_fence(const struct cluster *c, uint8_t node);
-/* The time of its watchdog, 0 if none is armed, as the document says. */
+/* Returns the node's watchdog wait as recorded in the replicated state, or 0 if its watchdog is not armed. */
 span cluster_watchdog(const struct cluster *c, uint8_t node);
 bool cluster_config_differs(const struct cluster *c, uint8_t node);
-/* The kind that votes beside the nodes now; ABSENT: they are odd in number. */
+/* Returns the type of arbiter that has a vote now. It is CLUSTER_ARBITER_ABSENT while the number of voters is
+ * odd. */
 enum cluster_arbiter cluster_arbiter(const struct cluster *c);
-/* Whether it has a vote, as the newest document says. */
+/* Returns whether the node is a voter in the newest replicated state. */
 bool cluster_votes(const struct cluster *c, uint8_t node);
-/* Why a state cannot be written, for people. */
+/* Describes for operators why the state file cannot be written. `error` is an errno value. */
 const char *disk_error_text(uint8_t error);
-/* Completes "it cannot vote until ...". */
+/* Returns the text that completes "it cannot vote until ...". */
 const char *disk_error_remedy(uint8_t error);
-/* What the cluster can bear right now, as far as this node sees. */
+/* How many more failures the quorum can tolerate, as seen from this node. */
 struct survival {
-        uint8_t votes;                 /* of nodes and arbiter that could be counted on now, */
-        uint8_t answers;               /* the same with those that cannot write: so long, what runs goes on */
-        uint8_t needed;                /* and as many it takes */
-        bool arbiter_strong;           /* a strong arbiter is in force, */
-        bool arbiter_present;          /* and could be counted on */
-        bool arbiter_lost;             /* it has lost its state, */
-        bool arbiter_older;            /* or got an older one back */
-        instant arbiter_answered;      /* a strong one, last; LONG_AGO: not yet */
+        uint8_t votes;   /* votes of nodes and of the arbiter that are available now */
+        uint8_t answers; /* `votes`, plus nodes that cannot write their state but can still renew leases */
+        uint8_t needed;  /* votes required for a quorum */
+        bool arbiter_strong;           /* a strong arbiter is in use */
+        bool arbiter_present;          /* the strong arbiter's vote is available */
+        bool arbiter_lost;             /* the strong arbiter has lost its state */
+        bool arbiter_older;            /* the strong arbiter's state was restored from an old copy */
+        instant arbiter_answered;      /* time of the strong arbiter's last reply; LONG_AGO: none yet */
         const char *forgetful;         /* a node that cannot write its state; NULL: all can */
-        uint8_t disk_error;            /* why, an errno */
+        uint8_t disk_error;            /* the errno value of that node's write error */
         char absent[3 * CLUSTER_NAME]; /* names of the first voters that are offline */
 };
 struct survival cluster_survival(const struct cluster *c, instant now);
 enum code survival_code(const struct survival *s);
-/* CODE_NONE unless a strong arbiter is in use and cannot vote. */
+/* Returns CODE_NONE unless a strong arbiter is in use and cannot vote. */
 enum code survival_arbiter_code(const struct survival *s);
 /* Describes how many more failures the quorum tolerates. */
 void survival_text(const struct survival *s, char *text, size_t size);
-/* Where the group should be and why, node by node. */
+/* Writes the output of `haven explain`: where the group should run and why, node by node. */
 void cluster_explain(const struct cluster *c, uint8_t group, instant now, char *text, size_t size);

@@ -1,3 +1,4 @@
+/* The names of the codes in code.h, as they appear in JSON output. */
 #include "cluster/code.h"
 
 static const char *const names[CODE_COUNT] = {

@@ -1,12 +1,12 @@
-/* code.h - stable identifiers for the cause of an event or a state.
+/* Stable identifiers for the cause of an event or a state.
  *
- * Programs compare codes, never messages. A released name keeps its meaning. docs/events-and-metrics.md describes
- * every code, and tests/unit/api/reference_test.py checks that the page is complete. */
+ * Programs compare codes, never messages. A released name keeps its meaning. docs/events-and-metrics.md
+ * describes every code, and tests/unit/api/reference_test.py checks that the page is complete. */
 #pragma once
 
 enum code {
         CODE_NONE,
-        /* events */
+        /* Events. */
         CODE_NODE_ONLINE,
         CODE_NODE_UNREACHABLE,
         CODE_NODE_LEFT,
@@ -123,7 +123,7 @@ enum code {
         CODE_SERVER_DRAINED,
         CODE_SERVER_UNDRAINED,
         CODE_RESOURCE_NOTICE,
-        /* nodes, in addition to codes above */
+        /* Node states, in addition to the codes above. */
         CODE_NODE_NEVER_SEEN,
         CODE_NODE_OFF,
         CODE_MEMBERS_DIFFER,
@@ -131,7 +131,7 @@ enum code {
         CODE_VOTE_PENDING,
         CODE_STANDBY_TIMED,
         CODE_ADDRESS_MISSING,
-        /* groups, in addition to codes above */
+        /* Group states, in addition to the codes above. */
         CODE_NO_QUORUM,
         CODE_OWNER_UNREACHABLE,
         CODE_NOT_PLACED,
@@ -150,11 +150,11 @@ enum code {
         CODE_WAITING_FOR_DATA_REPORT,
         CODE_DATA_CHOICE_REQUIRED,
         CODE_WAITING_FOR_LATEST_DATA,
-        /* the quorum, in addition to codes above */
+        /* Quorum states, in addition to the codes above. */
         CODE_QUORUM_REDUNDANT,
         CODE_QUORUM_MINIMAL,
         CODE_QUORUM_READ_ONLY,
-        /* eligibility, in addition to codes above */
+        /* Eligibility of a node for a group, in addition to the codes above. */
         CODE_ELIGIBLE,
         CODE_NODE_OFFLINE,
         CODE_NODE_STANDBY,
@@ -168,5 +168,5 @@ enum code {
         CODE_COUNT
 };
 
-/* The name that appears in JSON. It is empty for CODE_NONE. */
+/* Returns the name that appears in JSON. The name is empty for CODE_NONE. */
 const char *code_name(enum code code);

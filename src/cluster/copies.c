@@ -1,14 +1,18 @@
-/* Groups whose nodes each have a copy of the data, on this node (docs/rules.md, K1 to K11).
+/* This node's part in groups whose data is replicated to each of their nodes (docs/rules.md, K1 to K11).
+ * copies_govern.c has the leader's part.
  *
- * The document says who is *current*: has every write that was acknowledged. The engine that is written
- * acknowledges nothing before all of them have it. Whoever has the group asks for changes of that set, and
- * makes its engine wait for fewer only by what is committed: so a node that was cut off acknowledges nothing
- * that its successor has not. */
+ * The replicated state records the synchronous set (`current`): the nodes that have every acknowledged write.
+ * The primary acknowledges a write only after all of these nodes have it. The group's owner requests changes
+ * to the set, and lets the primary stop waiting for a replica only after the smaller set has been committed.
+ * A primary that is cut off from the cluster therefore never acknowledges a write that its successor
+ * lacks. */
 #include "cluster/brain.h"
 
 #include <assert.h>
 
-#define MARK_PATIENCE span_s(5) /* who has joined marks its data as soon as it hears of it */
+/* How long a replica may remain in the synchronous set without the marker. A replica writes the marker as
+ * soon as it learns that it has joined. */
+#define MARK_PATIENCE span_s(5)
 
 static uint64_t bit(uint8_t node)
 {
@@ -20,6 +24,7 @@ static uint64_t others(const struct cluster *c, uint64_t nodes)
         return nodes & ~bit(c->settings->self);
 }
 
+/* Returns the group's entry in the committed replicated state, or NULL. */
 static const struct assignment *agreed(const struct cluster *c, uint8_t g)
 {
         return document_group_at(&c->committed, c->settings->group[g].id, g);
@@ -30,9 +35,9 @@ static bool holds(const struct cluster *c, uint8_t g)
         return c->tenure[g].hold >= HOLD_STARTING && !epoch_none(c->copies[g].epoch);
 }
 
-/* --- what the owner asks for --- */
+/* --- The owner's requests --- */
 
-/* K4: from its first write on the engine waits for all the others. */
+/* K4: from its first write on, the primary waits for all other members of the synchronous set. */
 void copies_begin(struct cluster *c, uint8_t g)
 {
         struct copies *k = &c->copies[g];
@@ -49,8 +54,9 @@ void copies_begin(struct cluster *c, uint8_t g)
         k->leads = false;
 }
 
-/* K6: what the core before us asked for may be taken any time, and what its engine waits for may be needed.
- * Another number makes it one request, wherever that core ended. */
+/* K6: the leader may still accept the request of the previous haven-core, and the replicas that the primary
+ * was waiting for may still be needed. A new serial number makes this a single new request, regardless of the
+ * point at which the previous haven-core exited. */
 void copies_resume(struct cluster *c, uint8_t g, const struct copies_promise *promise)
 {
         struct copies *k = &c->copies[g];
@@ -77,8 +83,8 @@ static void ask(struct cluster *c, uint8_t g, uint64_t set)
         c->changed = true;
 }
 
-/* K2: only what is committed lets the engine wait for fewer, and only if it answers our newest request. True:
- * nothing that we have asked for is still open. */
+/* Applies the committed synchronous set. The primary may wait for fewer replicas only if the committed set
+ * answers this node's newest request (K2). Returns true if no request is pending. */
 static bool take_committed(struct cluster *c, uint8_t g)
 {
         struct copies *k = &c->copies[g];
@@ -86,7 +92,8 @@ static bool take_committed(struct cluster *c, uint8_t g)
 
         if (!a || !is_self(c, a->owner) || !epoch_equal(a->epoch, k->epoch) || a->current == 0)
                 return false;
-        if (a->serial > k->own.serial) { /* a split has healed, and the other side's document is in force */
+        /* A network partition has ended, and the other side's replicated state is in effect. */
+        if (a->serial > k->own.serial) {
                 k->own.serial = a->serial;
                 ask(c, g, k->own.asked);
         }
@@ -104,7 +111,7 @@ static bool is_listed(const struct cluster *c, uint8_t g, uint8_t node)
         return lists(group, node) && !(c->settings->vacant & bit(node));
 }
 
-/* K9. */
+/* Returns whether the node's replica is configured never to be synchronous (K9). */
 static bool is_asynchronous(const struct cluster *c, uint8_t g, uint8_t node)
 {
         return c->settings->group[g].asynchronous & bit(node);
@@ -115,15 +122,17 @@ static bool is_leaving(const struct cluster *c, uint8_t node)
         return c->peer[node].is.leaving || c->peer[node].is.left;
 }
 
-/* A copy that does not answer, or whose data is not what it was (K7), is waited for as long as its node would
- * be. */
+/* Returns whether the node must be removed from the synchronous set. A replica that does not respond is
+ * waited for as long as a silent node would be. One whose data lacks the marker (K7) is given at least
+ * MARK_PATIENCE. */
 static bool is_lost(const struct cluster *c, uint8_t g, uint8_t node)
 {
         const struct copies *k = &c->copies[g];
 
         if (!is_listed(c, g, node) || is_asynchronous(c, g, node) || is_leaving(c, node))
                 return true;
-        /* whoever had the group before us has its engine to stop, and to start as a follower, first */
+        /* Do not wait for the previous owner, which must first stop its engine and restart it as a
+         * replica. */
         if (node == k->former && !(k->seen.answers & bit(node)))
                 return true;
         return instant_reached(c->now, instant_add(k->well[node], c->timing.dead)) ||
@@ -143,7 +152,8 @@ static uint64_t lost(const struct cluster *c, uint8_t g)
         return found;
 }
 
-/* Whom the engine may begin to wait for: as many as it can, those who have begun first. */
+/* Returns the replicas that the primary may begin to wait for, up to the engine's limit. Replicas that are
+ * already joining come first. */
 static uint64_t may_join(const struct cluster *c, uint8_t g)
 {
         const struct cluster_group *group = &c->settings->group[g];
@@ -165,14 +175,16 @@ static uint64_t may_join(const struct cluster *c, uint8_t g)
         return joining;
 }
 
-/* K1: the engine has waited for it since it was told to, and it has confirmed all from before. And it knows
- * that it was not in the set, so that its data may bear a new mark (K7). */
+/* Returns the joining replicas that may enter the synchronous set (K1). The primary has been waiting for each
+ * of them since it was told to, and each has confirmed all earlier writes. Each replica's node also knows
+ * that it was outside the set, so that its data may receive a new marker (K7). */
 static uint64_t joined(const struct cluster *c, uint8_t g)
 {
         const struct copies *k = &c->copies[g];
         uint64_t found = 0;
 
-        /* one that joins anew in this very step has been told to nobody yet: `joins` is of an earlier time */
+        /* The engine has not yet been told about a replica that began to join in this step, and the replica's
+         * entry in `joins` is from an earlier attempt. */
         uint64_t told = k->joining & k->said.may_join;
 
         for (uint64_t left = told & k->seen.waits & k->seen.complete; left; left &= left - 1) {
@@ -184,6 +196,8 @@ static uint64_t joined(const struct cluster *c, uint8_t g)
         return found;
 }
 
+/* Updates the owner's request: removes lost replicas from the synchronous set, and adds those that have
+ * caught up. */
 static void lead(struct cluster *c, uint8_t g)
 {
         struct copies *k = &c->copies[g];
@@ -200,12 +214,14 @@ static void lead(struct cluster *c, uint8_t g)
                 ask(c, g, k->own.asked | found);
 }
 
-/* --- this node's own copy --- */
+/* --- This node's own copy --- */
 
-/* Whether the document counts on our data, and whether it may say so of itself: once it was seen to be
- * outside, what it has now was taken in anew. Only what a leader of now has committed shows that. The document on
- * our disk may be from before we joined, and the data was replaced since; one that is only proposed may never be in
- * force. */
+/* Tracks whether this node has seen itself outside the synchronous set. If it has, any later membership means
+ * that its present data was admitted again, and the data may receive the marker (K7).
+ *
+ * Only a version that a current leader has committed is evidence of this. The version on this node's disk may
+ * date from before the node joined the set, and the data may have been replaced since. A version that is
+ * merely proposed may never take effect. */
 static void see_oneself(struct cluster *c, uint8_t g)
 {
         struct copies *k = &c->copies[g];
@@ -238,7 +254,9 @@ static void see_others(struct cluster *c, uint8_t g)
         }
 }
 
-/* While this node cannot write its state it has no vote, and another that lives may lead without it. */
+/* Returns whether another node may become the leader without this one. That is possible with the fence
+ * arbiter while this node cannot write its state, and therefore has no vote, unless the other node is
+ * fenced. */
 static bool passed_over(const struct cluster *c)
 {
         bool matters = c->settings->arbiter_forgets && c->memory.error;
@@ -257,7 +275,7 @@ void copies_settle(struct cluster *c)
                         continue;
                 see_oneself(c, g);
                 see_others(c, g);
-                /* it had the group before this was one with copies */
+                /* This node was already running the group when a reload added replicated data to it. */
                 if (c->tenure[g].hold == HOLD_STARTED && !holds(c, g))
                         copies_begin(c, g);
                 if (holds(c, g))
@@ -265,11 +283,14 @@ void copies_settle(struct cluster *c)
         }
 }
 
-/* --- what the engine is told --- */
+/* --- Instructions for the engine --- */
 
-/* In a move the one before is followed until it has let go. Whom a document names that is not on our disk yet
- * is not followed: if we forgot it, we should go back to the one before, and take back what we have confirmed
- * to this one. */
+/* Returns the node to replicate from (K8). During a switchover, this is the old owner until it has released
+ * the group.
+ *
+ * The replica switches to a new primary only when the version that names it is on this node's disk. If the
+ * node forgot that version in a crash, it would return to the old primary and discard writes that it has
+ * confirmed to the new one. */
 static uint8_t whom_to_follow(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
         const struct cluster_copies *said = &c->copies[g].said;
@@ -281,8 +302,10 @@ static uint8_t whom_to_follow(const struct cluster *c, uint8_t g, const struct a
         return is_self(c, a->owner) ? NODE_NONE : a->owner;
 }
 
-/* The document with which data begins gives the mark to the engine that is to lead by it, before its first write. A
- * node that holds nothing by it may know it from its disk alone, and its data was restored since. */
+/* Returns whether this node's data may receive the first marker. The version that initializes the group's
+ * data allows this for the first primary, before its first write. The node must hold the group under that
+ * version's epoch. Otherwise it may know the version only from its state file, and its data may have been
+ * restored since. */
 static bool begins(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
         const struct copies *k = &c->copies[g];
@@ -311,7 +334,9 @@ static struct cluster_copies conclusion(const struct cluster *c, uint8_t g)
         s.strict = c->settings->group[g].strict;
         s.asynchronous = c->settings->group[g].asynchronous & ~s.current;
         if (holds(c, g)) {
-                s.follow = NODE_NONE; /* it lets go first: its address is still here, and clients with it */
+                /* The node must release the group first, because clients still reach it at the group's
+                 * address (K8). */
+                s.follow = NODE_NONE;
                 s.wait = k->own.wait | k->joining;
                 s.may_join = k->joining;
         }
@@ -334,8 +359,8 @@ void copies_conclude(struct cluster *c)
                 if (c->tenure[g].hold < HOLD_STARTING) {
                         k->epoch = (struct epoch){0};
                         k->own = (struct copies_promise){0};
-                        k->seen = (struct copies_seen){
-                                0}; /* what a former tenure has seen says nothing of the next */
+                        /* Reports from an earlier epoch say nothing about the next one. */
+                        k->seen = (struct copies_seen){0};
                         k->joining = 0;
                 }
                 struct cluster_copies s = conclusion(c, g);
@@ -353,14 +378,14 @@ struct cluster_copies cluster_copies(const struct cluster *c, uint8_t group)
         return c->copies[group].said;
 }
 
-/* --- what the edge reports --- */
+/* --- Events from haven-core --- */
 
 static void on_copies(struct cluster *c, const struct cluster_event *event)
 {
         struct copies *k = &c->copies[event->group];
 
         if (!holds(c, event->group) || !epoch_equal(event->epoch, k->epoch))
-                return; /* of an engine that led before */
+                return; /* The report is from the primary of an earlier epoch. */
         if (!k->leads)
                 for (uint8_t i = 0; i < c->settings->node_count; i++)
                         k->well[i] = k->marked[i] = c->now;
@@ -382,7 +407,7 @@ void copies_event(struct cluster *c, const struct cluster_event *event)
         k->position = event->position;
 }
 
-/* --- what is said of it --- */
+/* --- Reports to other nodes --- */
 
 struct copy copies_say(const struct cluster *c, uint8_t g)
 {
@@ -405,7 +430,7 @@ struct copy copy_on(const struct cluster *c, uint8_t node, uint8_t g)
         return is_self(c, node) ? copies_say(c, g) : c->facts[g][node].copy;
 }
 
-/* When one that the owner waits for will have been silent for too long. */
+/* Returns the next time at which a synchronous replica will have been silent for the failure timeout. */
 instant copies_due(const struct cluster *c)
 {
         instant due = INSTANT_NEVER;

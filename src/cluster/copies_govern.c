@@ -1,8 +1,8 @@
-/* Groups whose nodes each have a copy of the data, as the leader decides on them: who is current, and so who
- * may take the group (docs/rules.md, K1 to K11). */
+/* The leader's part in groups with replicated data: it records the synchronous set, which determines the
+ * nodes that may take over the group (docs/rules.md, K1 to K11). */
 #include "cluster/brain.h"
 
-#define ENDED_FOR   span_s(30) /* after an engine has ended, other nodes go first for so long */
+#define ENDED_FOR   span_s(30) /* how long other nodes are preferred after the primary has exited */
 #define PAUSE_FIRST span_ms(250)
 #define PAUSE_MOST  span_s(5)
 
@@ -21,7 +21,7 @@ bool copies_in_force(const struct cluster *c)
         return c->state.document.feature_level >= FEATURE_COPIES;
 }
 
-/* --- who may take it --- */
+/* --- Eligibility --- */
 
 static bool leads_it(const struct cluster *c, uint8_t g, const struct assignment *a, uint8_t node)
 {
@@ -29,15 +29,17 @@ static bool leads_it(const struct cluster *c, uint8_t g, const struct assignment
                hold_on(c, node, g).state == HOLD_STARTED;
 }
 
-/* A core that was started anew adopts what runs, and has not looked at it yet. */
+/* Returns whether the node is the owner and may keep the group whatever it reports about its data. A
+ * restarted haven-core adopts a running primary before it has examined the data. */
 static bool keeps_it(const struct cluster *c, uint8_t g, const struct assignment *a, uint8_t node)
 {
         return a && a->owner == node && (a->current == 0 || a->current & bit(node)) &&
                peer_holds(c, node, g, a->epoch) && hold_on(c, node, g).state <= HOLD_STARTED;
 }
 
-/* K10. The rule does not take the group from a node that is the primary, or that alone has the latest data because it was
- * the primary or an operator chose it. */
+/* Returns whether K10 forbids promoting the node. The rule does not take the group from a node that is the
+ * primary. Nor does it apply to the only node with the latest data, which was the primary before or was
+ * chosen by an operator. */
 static bool is_reserved(const struct cluster *c, uint8_t g, const struct assignment *a, uint8_t node)
 {
         return c->settings->group[g].never_promoted & bit(node) &&
@@ -45,7 +47,7 @@ static bool is_reserved(const struct cluster *c, uint8_t g, const struct assignm
                  (a->current == bit(node) || a->owner == node || a->from == node));
 }
 
-/* K3, K7 and K10. */
+/* Implements K3, K7 and K10. */
 enum place copies_place(const struct cluster *c, uint8_t g, const struct assignment *a, uint8_t node)
 {
         const struct care *care = &c->care[g];
@@ -70,7 +72,7 @@ enum place copies_place(const struct cluster *c, uint8_t g, const struct assignm
         return PLACE_FIT;
 }
 
-/* --- an engine that ends --- */
+/* --- A primary that exits --- */
 
 void copies_ended(struct cluster *c, uint8_t g, const struct assignment *a)
 {
@@ -96,7 +98,7 @@ bool copies_pause(const struct cluster *c, uint8_t g, const struct assignment *a
         return !instant_reached(c->now, instant_add(care->ended_at, pause));
 }
 
-/* --- who is current --- */
+/* --- The synchronous set --- */
 
 static void choose(struct cluster *c, uint8_t g, uint8_t node, enum copies_begin begin)
 {
@@ -104,13 +106,14 @@ static void choose(struct cluster *c, uint8_t g, uint8_t node, enum copies_begin
 
         a->current = bit(node);
         a->begin = begin;
-        a->serial++; /* no request of before is taken any more */
+        a->serial++; /* Invalidate all earlier requests. */
         note(c, NOTE_COPIES, CODE_DATA_SOURCE_CHOSEN, c->settings->group[g].name, "the group now uses %s %s",
              begin == COPIES_EMPTY ? "new, empty data created on" : "the existing data on",
              node_name(c, node));
 }
 
-/* The first that could have the group if it had a copy. */
+/* Returns the first node in the group's list that would be eligible if it had up-to-date data, or
+ * NODE_NONE. */
 static uint8_t first_fit(const struct cluster *c, uint8_t g)
 {
         const struct cluster_group *group = &c->settings->group[g];
@@ -121,8 +124,8 @@ static uint8_t first_fit(const struct cluster *c, uint8_t g)
         return NODE_NONE;
 }
 
-/* Nothing has been decided yet: all are asked what they have. Two that have data are for a person to judge.
- */
+/* Chooses the group's initial data, once all of its nodes have reported what they have. If more than one node
+ * has data, an operator must choose. */
 static void found(struct cluster *c, uint8_t g, const struct assignment *a)
 {
         const struct cluster_group *group = &c->settings->group[g];
@@ -137,13 +140,15 @@ static void found(struct cluster *c, uint8_t g, const struct assignment *a)
                         return;
                 with |= state == COPY_NONE ? 0 : bit(node);
         }
-        bool runs = a->owner != NODE_NONE && leads_it(c, g, a, a->owner); /* a reload gave it copies */
+        /* True if a reload has added replicated data to a running group. */
+        bool runs = a->owner != NODE_NONE && leads_it(c, g, a, a->owner);
         uint8_t node = with ? (uint8_t)__builtin_ctzll(with) : runs ? a->owner : first_fit(c, g);
         if ((with & (with - 1)) == 0 && node != NODE_NONE && (runs || !(group->never_promoted & bit(node))))
                 choose(c, g, node, with ? COPIES_CHOSEN : COPIES_EMPTY);
 }
 
-/* The owner alone asks, of the epoch that it has, and each request once (K2, K6). */
+/* Applies the owner's request to change the synchronous set. Only the owner may make a request, only for its
+ * current epoch, and each request is applied once (K2, K6). */
 static void take_request(struct cluster *c, uint8_t g, const struct assignment *a)
 {
         struct copy said = copy_on(c, a->owner, g);
@@ -163,8 +168,9 @@ static void take_request(struct cluster *c, uint8_t g, const struct assignment *
                      "the copy on %s is in sync", node_name(c, (uint8_t)__builtin_ctzll(new)));
 }
 
-/* K3: elected by an arbiter that keeps no document, after others may have gone on without us: who is current
- * by ours only seems to be. But what we have held all the while nobody has taken. */
+/* Clears the synchronous sets of a leader whose replicated state may be outdated (K3). This leader was
+ * elected with an arbiter that stores no state, and other nodes may have continued without it. Groups that
+ * this node has been running all along are exempt, because no other node can have taken them over. */
 void copies_doubt(struct cluster *c)
 {
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
@@ -174,14 +180,15 @@ void copies_doubt(struct cluster *c)
                     hold == HOLD_STARTED)
                         continue;
                 a->current = 0;
-                a->serial++; /* no request of before is taken any more */
+                a->serial++; /* Invalidate all earlier requests. */
                 note(c, NOTE_COPIES, CODE_DATA_IN_DOUBT, c->settings->group[g].name,
                      "it is unknown which node has the latest data, because other nodes might have accepted writes while this node was offline; 'haven status' shows what the group is waiting for");
         }
 }
 
-/* What the data begins with is of no account any more: it bears its mark, or others have joined it, whose copies must not
- * give way to whatever its first owner has by then. */
+/* Returns whether the initialization of the data is complete, so that `begin` must no longer apply. This is
+ * the case when the primary's data has the marker, or when a replica has joined. From then on, the replicas'
+ * data must not be replaced by whatever the first owner happens to have later. */
 static bool has_begun(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
         bool alone = (a->current & (a->current - 1)) == 0;
@@ -205,8 +212,9 @@ void copies_govern(struct cluster *c)
         }
 }
 
-/* --- a loss that a person accepts --- */
+/* --- Data loss that an operator accepts --- */
 
+/* Makes the data on `node` the group's data, for `haven move --accept-loss`. */
 enum order_error copies_accept(struct cluster *c, uint8_t g, uint8_t node)
 {
         const struct assignment *a = assigned(c, g);

@@ -1,5 +1,5 @@
-/* What people are told of copies: whom a group waits for, what a takeover would lose, and the order that
- * accepts it. */
+/* Status messages about replicated data: which nodes a group waits for, what a failover would lose, and the
+ * command that accepts the loss. */
 #include "cluster/brain.h"
 
 #include "cluster/append.h"
@@ -23,7 +23,8 @@ static void append_nodes(const struct cluster *c, uint64_t nodes, char *text, si
         }
 }
 
-/* The node whose copy goes furthest among those that could take the group if the loss were accepted. */
+/* Returns the node with the highest replication position among those that could take over the group if the
+ * loss were accepted, or NODE_NONE. */
 static uint8_t best(const struct cluster *c, uint8_t g)
 {
         const struct cluster_group *group = &c->settings->group[g];
@@ -45,7 +46,8 @@ static uint8_t best(const struct cluster *c, uint8_t g)
         return found;
 }
 
-/* As far as the others were heard to be, which may be less than they had when they fell silent. */
+/* Describes the loss if the group continues on `node`. The estimate uses the last positions that the
+ * synchronous nodes reported, and they may have advanced further before they fell silent. */
 static void append_loss(const struct cluster *c, uint8_t g, const struct assignment *a, uint8_t node,
                         char *text, size_t size)
 {
@@ -82,7 +84,7 @@ static uint64_t listed(const struct cluster *c, uint8_t g)
         return nodes & ~c->settings->vacant;
 }
 
-/* After copies_doubt(). */
+/* Explains a group whose synchronous set copies_doubt() has cleared. */
 static void tell_doubt(const struct cluster *c, uint8_t g, char *text, size_t size)
 {
         uint8_t node = best(c, g);
@@ -105,7 +107,7 @@ static void tell_doubt(const struct cluster *c, uint8_t g, char *text, size_t si
         append_order(c, g, node, text, size);
 }
 
-/* Before the first start. */
+/* Explains a group whose initial data has not been chosen yet. */
 static enum code tell_undecided(const struct cluster *c, uint8_t g, char *text, size_t size)
 {
         uint64_t unheard = 0, with = 0;
@@ -131,7 +133,8 @@ static enum code tell_undecided(const struct cluster *c, uint8_t g, char *text, 
         return CODE_DATA_CHOICE_REQUIRED;
 }
 
-/* K10: a replica that is online has all acknowledged writes, but only an operator may promote it. */
+/* Explains the case in which an online replica has all acknowledged writes, but only an operator may promote
+ * it (K10). Returns false if there is no such replica. */
 static bool tell_reserved(const struct cluster *c, uint8_t g, const struct assignment *a, char *text,
                           size_t size)
 {
@@ -175,7 +178,7 @@ bool copies_blocked(const struct cluster *c, uint8_t g, const struct assignment 
         for (uint64_t left = a->current; left; left &= left - 1) {
                 enum place p = fitness(c, g, (uint8_t)__builtin_ctzll(left));
                 if (p != PLACE_OFFLINE && p != PLACE_COPY && p != PLACE_NO_VOTE && p != PLACE_RESERVED)
-                        return false; /* something else keeps it from a current copy */
+                        return false; /* A node with up-to-date data is ineligible for another reason. */
         }
         ret_reason->code = CODE_WAITING_FOR_LATEST_DATA;
         if (tell_reserved(c, g, a, text, size))
@@ -207,7 +210,7 @@ void copies_explain(const struct cluster *c, uint8_t g, const struct assignment 
         for (uint64_t left = listed(c, g); left; left &= left - 1) {
                 uint8_t node = (uint8_t)__builtin_ctzll(left);
                 struct copy copy = copy_on(c, node, g);
-                /* one that was just made is stale, too, until it is in the set */
+                /* A copy that was just created also reports COPY_STALE until it joins the synchronous set. */
                 bool new = copy.state == COPY_STALE && a->current && !(a->current & 1ULL << node);
                 append(text, size, "  %s %s", node_name(c, node),
                        !peer_present(c, node)                                  ? "is offline"

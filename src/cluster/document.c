@@ -1,3 +1,4 @@
+/* Lookup, encoding and decoding of the replicated state (document.h). */
 #include "cluster/document.h"
 
 #include "base/bytes.h"
@@ -9,21 +10,21 @@
 #include <errno.h>
 #include <string.h>
 
-/* The encoding, big-endian: heads that every document has, then fields (bytes.h), each with a tag and a
- * length. There is one way only to write a document, so that equal documents are equal bytes: tags go up, and
- * what stands at its default is left out.
+/* The encoding is big-endian. A fixed header is followed by fields (bytes.h), each with a tag and a length.
+ * The encoding is canonical, so equal documents have equal bytes: tags are in ascending order, and fields
+ * that have their default value are omitted.
  *
- *   document  format u8 (1), feature_level u8, members u32, version, fields by enum document_field
- *   node      a part: boot u64, fields by enum node_field
- *   group     a part: group u32, owner u8, owner_boot u64, epoch, fields by enum group_field
+ *   document  format u8 (1), feature_level u8, members u32, version, fields of enum document_field
+ *   node      a length-prefixed part: boot u64, fields of enum node_field
+ *   group     a part: group u32, owner u8, owner_boot u64, epoch, fields of enum group_field
  *   version   term u32, author u8, n u32
  *   epoch     term u32, n u32
- *   left      u64, microseconds; 0: until revoked
+ *   left      u64, remaining microseconds; 0: until an operator ends it
  *
- * To say more, a release adds a field at the end of an enum: a line in put_..._fields(), a case in
- * get_..._field(). Releases that do not know it keep it where it stands and hand it on (rules.md rule 27);
- * known fields have exactly the content written here. Where not knowing it would be unsafe, it is written
- * only once the document's feature level is that of the release that brought it. */
+ * To add a field, append it to its enum, and handle it in put_..._fields() and get_..._field(). Older
+ * releases keep an unknown field in place and pass it on (docs/rules.md, rule 27). A known field must have
+ * exactly the content that is listed below. If ignoring a field would be unsafe, it is written only after the
+ * document's feature level has reached that of the release that introduced it. */
 #define FORMAT 1
 
 enum document_field {
@@ -32,15 +33,15 @@ enum document_field {
         DOCUMENT_GROUPS,          /* group, group, ... */
         DOCUMENT_TIMING,          /* heartbeat u64, dead u64, lease_dead u64, microseconds */
         DOCUMENT_VOTERS,          /* voters u64, before u64 */
-        DOCUMENT_SELDOM, /* the same, where an earlier release could not live with it: see is_seldom() */
-        DOCUMENT_PACES,  /* nothing */
+        DOCUMENT_SELDOM, /* as DOCUMENT_TIMING, for timing that needs retransmission; see is_seldom() */
+        DOCUMENT_PACES,  /* no content */
         DOCUMENT_FIELDS
 };
 
 enum node_field {
         NODE_IN_STANDBY = 1, /* left */
         NODE_WATCHDOG,       /* watchdog u64, microseconds */
-        NODE_FENCING,        /* nothing */
+        NODE_FENCING,        /* no content */
         NODE_FENCED,         /* fenced u64 */
         NODE_NAME,           /* name u32 */
         NODE_MAINTENANCE,    /* left; from level 4 on */
@@ -49,14 +50,14 @@ enum node_field {
 };
 
 enum group_field {
-        GROUP_OFF = 1,     /* nothing */
+        GROUP_OFF = 1,     /* no content */
         GROUP_FROM,        /* from u8, from_epoch */
         GROUP_WANTED,      /* wanted u8 */
         GROUP_FAILED,      /* failed u64 */
-        GROUP_DEBTS,       /* node u8, boot u64, epoch; for each */
+        GROUP_DEBTS,       /* node u8, boot u64, epoch; repeated for each debt */
         GROUP_SPREAD,      /* spread u8, not GROUP_ON_ONE */
         GROUP_COPIES,      /* current u64, serial u32, begin u8, not all 0; from level 2 on */
-        GROUP_LOCK,        /* its name, of 2 to 31 bytes; from level 3 on */
+        GROUP_LOCK,        /* the lock's name, 2 to 31 bytes; from level 3 on */
         GROUP_MAINTENANCE, /* left, resource u32; from level 4 on */
         GROUP_MIGRATION,   /* source u8, target u8, source_epoch, epoch; from level 5 on */
         GROUP_FIELDS
@@ -116,11 +117,12 @@ struct assignment *document_add_group(struct document *d, uint32_t group)
         return a;
 }
 
-/* What this release does not know: entries of place u8, id u32 (the group's, the node's index), and a part
- * with the fields as they came. */
+/* `kept` holds the fields that this release does not know. Each entry consists of place u8, id u32 (the
+ * group's ID or the node's index), and a part with the fields as they were received. */
 enum kept_place { KEPT_DOCUMENT, KEPT_NODE, KEPT_GROUP };
 
-/* The entry's content; empty if there is none. *ret_next is then the end, else what follows it. */
+/* Finds an entry of `kept`, and returns its content, its start and its end. If there is no such entry, the
+ * content is empty and both pointers are the end of `kept`. */
 static void kept_find(const struct document *d, enum kept_place place, uint32_t id,
                       struct reader *ret_content, const uint8_t **ret_at, const uint8_t **ret_next)
 {
@@ -132,7 +134,7 @@ static void kept_find(const struct document *d, enum kept_place place, uint32_t 
                 uint8_t its_place = get_u8(&r);
                 uint32_t its_id = get_u32(&r);
                 get_part(&r, ret_content);
-                assert(!r.failed); /* we wrote it */
+                assert(!r.failed); /* Only keep_rest() writes these entries. */
                 *ret_next = r.at;
                 if (its_place == place && its_id == id)
                         return;
@@ -157,7 +159,7 @@ void document_remove_group(struct document *d, struct assignment *a)
         *a = d->group[--d->group_count];
 }
 
-/* Encoding */
+/* --- Encoding --- */
 
 static void put_kept(struct writer *w, const struct document *d, enum kept_place place, uint32_t id)
 {
@@ -314,8 +316,8 @@ static void put_nodes(struct writer *w, const struct document *d)
         part_end(w, nodes);
 }
 
-/* Whether only those can live with it who repeat what is not answered (timing.h). The others read a shorter heartbeat in
- * DOCUMENT_TIMING, and pass over the one that is in force. */
+/* Returns whether the timing works only if nodes retransmit unanswered messages (timing.h). Older releases
+ * that do not retransmit read a shorter heartbeat interval from DOCUMENT_TIMING, and ignore the real one. */
 static bool is_seldom(const struct document_timing *t)
 {
         struct timing derived = timing_between(t->heartbeat, t->dead, t->lease_dead);
@@ -381,7 +383,7 @@ int document_encode(const struct document *d, uint8_t *bytes, size_t size)
         return w.failed ? -EMSGSIZE : (int)(w.at - bytes);
 }
 
-/* Decoding. What is out of range fails the reader, as if it were not there. */
+/* --- Decoding. A value that is out of range fails the reader, as missing data does. --- */
 
 static void refuse_unless(struct reader *r, bool good)
 {
@@ -430,7 +432,8 @@ static span get_left(struct reader *r)
         return span_us(r->failed ? 0 : (int64_t)left);
 }
 
-/* The tag of the next field, which is above that of the one before; 0 at the end. */
+/* Returns the tag of the next field, which must be higher than `before`. Returns 0 at the end or on an
+ * error. */
 static uint8_t get_field(struct reader *r, uint8_t before, struct reader *ret_content)
 {
         if (r->failed || reader_left(r) == 0)
@@ -441,13 +444,14 @@ static uint8_t get_field(struct reader *r, uint8_t before, struct reader *ret_co
         return r->failed ? 0 : tag;
 }
 
-/* A known field's content must have been read to its end. */
+/* Fails the reader unless the content of a known field was read exactly to its end. */
 static void close_field(struct reader *r, const struct reader *content)
 {
         refuse_unless(r, !content->failed && reader_left(content) == 0);
 }
 
-/* Keeps all from `from`, where the first unknown field begins; that one, `tag`, has been read. */
+/* Saves the rest of the input, starting with the first unknown field at `from`. That field, whose tag is
+ * `tag`, has already been read. */
 static void keep_rest(struct document *d, enum kept_place place, uint32_t id, struct reader *r, uint8_t tag,
                       const uint8_t *from)
 {
@@ -491,7 +495,7 @@ static void get_lock(struct reader *r, struct assignment *a)
 
         refuse_unless(r, n > 1 && n < sizeof(a->lock) && name[0] == LOCK_MARK && !memchr(name, 0, n));
         if (!r->failed)
-                memcpy(a->lock, name, n); /* the rest is zero */
+                memcpy(a->lock, name, n); /* The buffer is already zeroed, which terminates the name. */
 }
 
 static void get_group_field(enum group_field tag, struct reader *r, struct assignment *a)
@@ -544,7 +548,7 @@ static void get_group(struct reader *r, struct document *d)
         a->owner = get_node_or_none(r);
         a->owner_boot = get_u64(r);
         a->epoch = get_epoch(r);
-        /* a group listed twice could have two owners */
+        /* A group that is listed twice could have two owners. */
         refuse_unless(r, !document_group_const(d, a->group));
         d->group_count++;
         const uint8_t *at = r->at;
@@ -601,7 +605,7 @@ static void get_node_entry(struct reader *r, struct document *d)
         d->member_count++;
 }
 
-/* Parts, one after the other; never none, for then the field would not be there. */
+/* Reads a sequence of parts. An empty list is invalid, because the field would have been omitted. */
 static void get_list(struct reader *r, struct document *d, const uint8_t *count, uint8_t max,
                      void (*get)(struct reader *, struct document *))
 {
@@ -626,7 +630,8 @@ static void get_timing(struct reader *r, struct document_timing *t)
         refuse_unless(r, !r->failed && timing_possible(t->heartbeat, t->dead, t->lease_dead));
 }
 
-/* An earlier release that led since has kept this beside times of its own. */
+/* Applies DOCUMENT_SELDOM only if it matches DOCUMENT_TIMING. A leader with an older release may have changed
+ * the timing, and kept this field unchanged as an unknown one. */
 static void get_seldom(struct reader *r, struct document_timing *t)
 {
         struct document_timing seldom;

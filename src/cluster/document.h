@@ -1,7 +1,9 @@
-/* document.h - the one small thing that a quorum agrees on: who owns what, and what is still owed.
+/* The replicated state, called the document in the code. It is the only data on which the cluster reaches
+ * consensus: the owner of each group, the former owners that might still be running it, the members and the
+ * timing.
  *
- * The leader alone makes a new version; it is committed when a quorum has it on disk. Plain data, one
- * encoding for wire and disk. */
+ * Only the leader creates new versions. A version is committed when a quorum has it on disk. The structure
+ * contains no pointers, and has the same encoding in packets and on disk. */
 #pragma once
 
 #include "base/instant.h"
@@ -10,72 +12,79 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define DOCUMENT_NODES_MAX  64 /* the wire and the brain; a configuration has 16 at most */
+#define DOCUMENT_NODES_MAX  64 /* limit of the protocol and the state machine; a configuration allows 16 */
 #define DOCUMENT_GROUPS_MAX 64
-#define DOCUMENT_DEBTS_MAX  8    /* unproven holders of one group */
-#define DOCUMENT_KEPT_MAX   2048 /* of fields that a later release has put there */
+#define DOCUMENT_DEBTS_MAX  8    /* former owners of one group whose stop is unconfirmed */
+#define DOCUMENT_KEPT_MAX   2048 /* bytes for fields that a later release has added */
 #define DOCUMENT_BYTES_MAX  24576
-#define DOCUMENT_NAME       32 /* of a lock, with its end */
+#define DOCUMENT_NAME       32 /* size of a lock's name, including the terminating null byte */
 
-/* Versions are ordered by term, then author, then n. With a strong arbiter a term has one author; after a
- * split under a weak one it may have two, and this order decides whose document survives. */
+/* Versions are ordered by `term`, then `author`, then `n`. With a strong arbiter, each term has one author.
+ * After a network partition with a weak arbiter, a term may have two, and this order decides whose version is
+ * kept. */
 struct version {
         uint32_t term;
         uint8_t author;
         uint32_t n; /* 0: the empty document */
 };
 
-/* One tenure of one group, never given twice (rule 12). */
+/* Identifies one assignment of a group to a node. The same epoch is never issued twice for a group (rule
+ * 12). */
 struct epoch {
         uint32_t term;
         uint32_t n; /* 0: none */
 };
 
-/* A holder that may still hold the group, since nothing proves that it let go (rule 14). */
+/* A former owner that might still be running the group, because nothing proves that it has stopped it (rule
+ * 14). */
 struct debt {
         uint8_t node;
-        uint64_t boot; /* of the holder's supervisor */
+        uint64_t boot; /* boot counter of the former owner's supervisor */
         struct epoch epoch;
 };
 
-/* On how many nodes it runs: as the leader's file says, once nothing is left of the other way. */
+/* Whether the group runs on one node or on all. The value follows the leader's configuration, once no node
+ * runs the group under the previous setting. */
 enum group_spread {
         GROUP_ON_ONE,
-        GROUP_EVERYWHERE, /* has no owner (everywhere.c) */
-        GROUP_ENDING,     /* it did run everywhere; nobody may start it, somebody may still run it */
+        GROUP_EVERYWHERE, /* the group has no owner (everywhere.c) */
+        GROUP_ENDING,     /* it ran everywhere; no node may start it, but some may still be running it */
         GROUP_SPREADS
 };
 enum group_admin { GROUP_ENABLED, GROUP_DISABLED /* `haven stop` */ };
 
-/* With what the owner of copies begins: only until it has marked its data as that of this group. */
+/* The data with which the first primary starts. The choice applies only until the data has received the
+ * marker, or a replica has joined (K7). */
 enum copies_begin {
-        COPIES_KEPT,   /* with the data that bears the mark, and with no other */
-        COPIES_EMPTY,  /* no node has data: it makes an empty database */
-        COPIES_CHOSEN, /* with whatever it has: the only data there was, or a person has chosen it */
+        COPIES_KEPT,   /* only the data that has the marker */
+        COPIES_EMPTY,  /* no node has data, so the primary creates an empty database */
+        COPIES_CHOSEN, /* whatever the node has: the only existing data, or an operator's choice */
         COPIES_BEGINS
 };
 
-/* Of one group or node; from FEATURE_MAINTENANCE on. */
+/* Maintenance of one group or node. Requires FEATURE_MAINTENANCE. */
 struct maintenance {
         bool on;
-        uint32_t resource; /* of a group: text_id of the only resource that is in maintenance; 0: all are */
-        span left;         /* 0: until revoked */
+        uint32_t resource; /* for a group: text_id() of the only resource in maintenance; 0: all resources */
+        span left;         /* remaining time; 0: until an operator ends it */
 };
 
-/* A live migration whose outcome is not settled yet (rule 37); from FEATURE_MIGRATION on. */
+/* A live migration whose outcome is not final yet (rule 37). Requires FEATURE_MIGRATION. */
 struct migration {
         uint8_t source, target;
         struct epoch source_epoch;
-        struct epoch epoch; /* the target's; none: there is no migration */
+        struct epoch epoch; /* the target's epoch; none: no migration is in progress */
 };
 
+/* The entry for one group or lock. */
 struct assignment {
-        uint32_t group;      /* text_id of its name */
-        uint8_t owner;       /* NODE_NONE: nobody */
-        uint64_t owner_boot; /* rule 13 */
+        uint32_t group;      /* text_id() of the group's name */
+        uint8_t owner;       /* NODE_NONE: no owner */
+        uint64_t owner_boot; /* the assignment is valid only for this boot of the owner (rule 13) */
         struct epoch epoch;
-        uint8_t from; /* planned move: who must release `from_epoch` before the owner starts; else NODE_NONE
-                       */
+        /* During a switchover, the node that must release `from_epoch` before the owner starts the group.
+         * Otherwise NODE_NONE. */
+        uint8_t from;
         struct epoch from_epoch;
         uint8_t debt_count;
         struct debt debt[DOCUMENT_DEBTS_MAX];
@@ -83,28 +92,30 @@ struct assignment {
         enum group_spread spread;
         struct maintenance maintenance;
         struct migration migration;
-        uint8_t wanted;  /* `haven move`: preferred until the next failure or `clear`; else NODE_NONE */
-        uint64_t failed; /* bit i: node i failed this group */
-        /* Of a group whose nodes each have a copy of its data (docs/rules.md, K1 to K8): */
-        uint64_t current; /* bit i: node i has every write that was acknowledged; 0: nothing was decided yet,
-                             or, with a serial, a person has to say */
-        uint32_t serial;  /* of the newest request of an owner that is in `current`; only grows */
+        uint8_t wanted; /* target of `haven move`, preferred until a failure or `haven clear`; or NODE_NONE */
+        uint64_t failed; /* bit i: the group has failed on node i */
+        /* The next three fields are for groups with replicated data (docs/rules.md, K1 to K8). */
+        /* The synchronous set; bit i: node i has every acknowledged write. 0: the initial data has not been
+         * chosen yet or, if `serial` is not 0, an operator must choose the data. */
+        uint64_t current;
+        /* number of the last change to `current`, such as an owner's request; only increases */
+        uint32_t serial;
         enum copies_begin begin;
-        /* Of a lock (lock.c), its name with LOCK_MARK: no file has it. "" it is a group */
+        /* For a lock (lock.c), its name with LOCK_MARK, which is in no configuration file. "" for a group. */
         char lock[DOCUMENT_NAME];
 };
 
+/* The entry for one node. */
 struct member {
         struct maintenance maintenance;
-        uint32_t name; /* text_id; 0: no leader has written it yet */
-        uint64_t boot; /* highest boot of its supervisor known */
+        uint32_t name; /* text_id() of the node's name; 0: no leader has recorded it yet */
+        uint64_t boot; /* highest known boot counter of the node's supervisor */
         bool detached; /* its groups may run without a lease (rule 39); from FEATURE_DETACH on */
         bool standby;
-        span standby_left; /* 0: until revoked */
-        span watchdog;     /* of `boot`: armed, as in struct message; 0: not */
-        bool fencing;      /* the leader is having it powered off */
-        uint64_t fenced; /* this boot of its supervisor, and all before, were powered off for certain; 0: none
-                          */
+        span standby_left; /* remaining time; 0: until an operator ends it */
+        span watchdog;     /* watchdog wait of `boot`, as in struct message; 0: not armed */
+        bool fencing;      /* the leader is fencing the node */
+        uint64_t fenced;   /* this boot and all earlier ones are confirmed to have ended; 0: none */
 };
 
 /* Whether the cluster leaves the node and its groups alone. */
@@ -113,43 +124,48 @@ static inline bool member_is_unmanaged(const struct member *m)
         return m->maintenance.on || m->detached;
 }
 
-/* What is in force, whatever the files say (rule 26). While `dead` changes, leases are for a time those of a
- * shorter one: they never outlast what any node takes for dead. */
+/* The timing in effect, which overrides the configuration files (rule 26). While `dead` changes, leases are
+ * derived from the shorter of the two values, so that they never outlast the failure timeout of any node. */
 struct document_timing {
-        span heartbeat; /* 0: no leader has written it yet, the file's is in force */
+        span heartbeat; /* 0: no leader has recorded the timing yet, so the configured timing applies */
         span dead;
-        span lease_dead; /* of which leases are derived: <= dead */
+        span lease_dead; /* the failure timeout from which leases are derived; at most `dead` */
 };
 
-/* The heartbeat that a release reads which does not repeat what is not answered. */
+/* Returns the heartbeat interval that is encoded for older releases, which do not retransmit unanswered
+ * messages. */
 span document_heartbeat_before(const struct document_timing *t);
 
 struct document {
         struct version version;
-        uint32_t members;      /* digest of the file of those who founded the cluster: it says that both
-                                  sides number the same nodes, whoever came or went since */
-        uint8_t feature_level; /* what every member understands; raised by the leader, never lowered */
+        /* Digest of the node list with which the cluster was created. Equal digests mean that two nodes use
+         * the same node numbers, regardless of later membership changes. */
+        uint32_t members;
+        uint8_t feature_level; /* supported by every member; the leader raises it and never lowers it */
         struct document_timing timing;
-        bool paces; /* it was founded with a file that named no times: while files name none, it finds them (pace.h) */
+        /* The cluster was created without configured timing. It tunes the timing automatically (pace.h) for
+         * as long as the configuration sets none. */
+        bool paces;
         bool maintenance;
-        span maintenance_left; /* 0: until revoked */
-        /* Who votes: bit i, member i. While they change both majorities count, those before and those after
-         * (rule 26). A member keeps its number when its vote is gone. */
-        uint64_t voters; /* 0: no leader has written it yet */
-        uint64_t before; /* 0: they do not change */
+        span maintenance_left; /* remaining time; 0: until an operator ends it */
+        /* The voters; bit i stands for member i. During a change, decisions need a majority of both `before`
+         * and `voters` (rule 26). A member keeps its number after it has lost its vote. */
+        uint64_t voters; /* 0: no leader has recorded the voters yet */
+        uint64_t before; /* 0: no change is in progress */
         uint8_t member_count;
         struct member member[DOCUMENT_NODES_MAX];
         uint8_t group_count;
         struct assignment group[DOCUMENT_GROUPS_MAX];
-        uint16_t kept_bytes; /* fields unknown to this release, handed on as they came; document.c alone looks
-                              */
+        /* Size of the fields in `kept`, which this release does not know and passes on unchanged. Only
+         * document.c uses them. */
+        uint16_t kept_bytes;
         uint8_t kept[DOCUMENT_KEPT_MAX];
 };
 
-/* *to = *from, but for groups and unknown fields behind the counts, which are most of it and void. */
+/* Copies a document, but skips the unused entries of `group` and `kept`, which are most of its size. */
 void document_copy(struct document *to, const struct document *from);
 
-/* <0, 0, >0 as a is older than, the same as, newer than b. */
+/* Returns a negative value, zero or a positive value if `a` is older than, equal to or newer than `b`. */
 int version_compare(struct version a, struct version b);
 int epoch_compare(struct epoch a, struct epoch b);
 static inline bool version_equal(struct version a, struct version b)
@@ -165,31 +181,32 @@ static inline bool epoch_none(struct epoch e)
         return e.n == 0;
 }
 
-/* The highest level that this release understands (rules.md rule 27). A field that may safely be passed
- * over needs no new level; what all must obey is used only once the document's feature_level has reached the
- * level in which it came. */
+/* Returns the highest feature level that this release supports (docs/rules.md, rule 27). A new field that
+ * older releases can safely ignore needs no new level. A feature that all nodes must obey is used only after
+ * the document's `feature_level` has reached the level that introduced it. */
 uint8_t release_feature_level(void);
-#define FEATURE_COPIES      2 /* sets of current copies; raised only where a group has copies */
-#define FEATURE_LOCKS       3 /* locks; raised only where a program asks for one */
+#define FEATURE_COPIES      2 /* synchronous sets; raised only if a group has replicated data */
+#define FEATURE_LOCKS       3 /* locks; raised only when a program requests one */
 #define FEATURE_MAINTENANCE 4 /* maintenance of one group, resource or node; raised at its first use */
-#define FEATURE_MIGRATION   5 /* live migration; raised only where a group uses it */
+#define FEATURE_MIGRATION   5 /* live migration; raised only if a group uses it */
 #define FEATURE_DETACH      6 /* detached nodes; raised at the first use */
 #define FEATURE_NEWEST      FEATURE_DETACH
 
-#define LOCK_MARK '@' /* the names of locks begin with it, and no group's does */
+#define LOCK_MARK '@' /* first character of every lock name, and of no group name */
 
-/* NULL if the document does not know the group. */
+/* Returns the entry of the group with this ID, or NULL if there is none. */
 struct assignment *document_group(struct document *d, uint32_t group);
 const struct assignment *document_group_const(const struct document *d, uint32_t group);
-/* The same, for who goes through all groups in each step: most stand in the document where they do in the file, at `place`. */
+/* As document_group_const(), but tries index `place` first. This speeds up loops over all groups, because
+ * most groups have the same index in the document as in the settings. */
 const struct assignment *document_group_at(const struct document *d, uint32_t group, size_t place);
-/* Finds or adds; NULL when the document is full. */
+/* Returns the group's entry, adding it if necessary. Returns NULL if the document is full. */
 struct assignment *document_add_group(struct document *d, uint32_t group);
-/* With all that is kept of it. */
+/* Removes the entry `a` and its unknown fields. The last entry takes its place. */
 void document_remove_group(struct document *d, struct assignment *a);
 
-/* Bytes written, or -EMSGSIZE. */
+/* Returns the number of bytes written, or -EMSGSIZE. */
 int document_encode(const struct document *d, uint8_t *bytes, size_t size);
-/* 0, or -EBADMSG: cut short, too long, values out of range, or more unknown fields than can be kept; then
- * *ret_document is untouched. */
+/* Returns 0, or -EBADMSG if the input is truncated or too long, has values that are out of range, or has more
+ * unknown fields than can be kept. After an error, *ret_document is unchanged. */
 int document_decode(const uint8_t *bytes, size_t n, struct document *ret_document);

@@ -1,14 +1,18 @@
-/* Terms, campaigns and votes (rules.md rules 1-8; Raft 5.2 and 9.6 for the frame).
+/* Leader election: terms, candidacies and votes (docs/rules.md, rules 1-8). The protocol follows Raft, with
+ * pre-votes (sections 5.2 and 9.6).
  *
- * Elections are early, takings late: a voter refuses only within E of hearing a leader, and each vote says
- * how long ago its voter last answered one. What the votes cannot vouch for is not taken until it has run
- * out. */
+ * A leader is elected quickly, but waits before it takes groups from silent nodes. A voter refuses to vote
+ * only within the election timeout (E) after a message from its leader. Each vote states how long ago the
+ * voter last acknowledged a leader. The new leader takes no group from a silent node until every lease that
+ * these acknowledgments could support has expired. */
 #include "cluster/brain.h"
 
 #include <assert.h>
 
+/* How far the term advances in an election without the peer; see next_term(). */
 #define TERMS_AHEAD 16
 
+/* Returns whether another node is the leader and was heard within the election timeout. */
 static bool leader_is_near(const struct cluster *c)
 {
         return c->leader != NODE_NONE && !is_self(c, c->leader) &&
@@ -35,7 +39,8 @@ static void campaign_stop(struct cluster *c)
         c->arbiter.prevoted = c->arbiter.voted = false;
 }
 
-/* Candidates are staggered by rank, so that the first usually wins; a failed try waits longer each time. */
+/* Schedules the next candidacy. Candidates are staggered by node index, so that the first one usually wins.
+ * The stagger grows with each failed attempt, and starts over after four. */
 static void campaign_schedule(struct cluster *c, instant from)
 {
         const struct timing *t = &c->timing;
@@ -47,7 +52,8 @@ static void campaign_schedule(struct cluster *c, instant from)
 void step_down(struct cluster *c, const char *why)
 {
         if (c->role == ROLE_LEADER) {
-                /* leading was promising: count it as an answer given now (rule 2) */
+                /* A leader grants leases, so its time as the leader counts as an acknowledgment given now
+                 * (rule 2). */
                 c->promise.last_answer = c->now;
                 note(c, NOTE_LEADER, CODE_LEADER_STEPPED_DOWN, node_name(c, c->settings->self),
                      "stepped down as cluster leader (election %u): %s", c->state.term, why);
@@ -72,7 +78,8 @@ void term_raise(struct cluster *c, uint32_t term)
         save(c);
 }
 
-/* A leader whose term does not carry it any more asks for a higher one, while its leases last still. */
+/* Steps down and starts a new election at once. A leader does this when it cannot renew its lease in the
+ * current term, so that it gets a higher term before the existing leases expire. */
 void stand_again(struct cluster *c, const char *why)
 {
         if (c->role != ROLE_LEADER)
@@ -81,36 +88,41 @@ void stand_again(struct cluster *c, const char *why)
         c->campaign_due = c->now;
 }
 
-/* The core before us had got further than its disk (rule 5). It told no vote in that term, for those wait for
- * the disk; but it may have let go of what that term gave, and what an older one gave would be over here. */
+/* Resumes a term that the previous haven-core had reached but not saved to disk (rule 5). That haven-core
+ * sent no vote in the term, because a vote is sent only when it is on disk. It may, however, have sealed
+ * epochs of that term, and any epoch from an older term would then count as ended on this node. */
 void election_resume_term(struct cluster *c, uint32_t term)
 {
         if (c->valid && term > c->state.term)
                 term_raise(c, term);
 }
 
-/* Rule 7: whoever refuses because it knows a newer document hands it over. speak.c does, seeing `newest`. */
+/* Returns whether the candidate's replicated state is at least as new as this node's (rule 7). If it is
+ * older, speak.c sees this from the candidate's `newest`, and sends it the newer version. */
 static bool candidate_is_current(const struct cluster *c, const struct message *m)
 {
         return version_compare(m->newest, c->state.document.version) >= 0;
 }
 
-/* A leader's own request to be replaced is no disturbance: its core was restarted, or it resigned. */
+/* Returns whether an active leader keeps this node from voting (rules 1 and 2). A request from the leader
+ * itself is allowed, because it means that the leader has resigned or that its haven-core has restarted. */
 static bool leader_forbids(const struct cluster *c, uint8_t candidate)
 {
         return leads_with_lease(c) ||
                (leader_is_near(c) && c->leader != candidate && !cannot_write(c, c->leader));
 }
 
-/* Its request comes again, so our yes was lost: it is said again, before owners elsewhere lose their leases. What a
- * follower says asks for nothing. */
+/* Repeats a granted vote at once. The candidate has repeated its request, so the reply was lost, and it must
+ * arrive before the leases of the owners expire. Only followers do this, because their messages do not
+ * trigger further replies. */
 static void say_yes_again(struct cluster *c, uint8_t from)
 {
         c->peer[from].speak |= timing_asks(&c->timing) && c->role == ROLE_FOLLOWER;
 }
 
-/* A request stands in every message of a campaign. It is answered at once when the answer is new, and with
- * every beat; two candidates that answered each request at once would answer each other for ever. */
+/* Answers a pre-vote request. Every message of a candidate contains the request. The reply is sent at once if
+ * it has changed, and otherwise with each heartbeat. Two candidates that answered every request at once would
+ * answer each other forever. */
 static void judge_prevote(struct cluster *c, uint8_t from, const struct message *m)
 {
         struct peer *p = &c->peer[from];
@@ -138,12 +150,12 @@ static void judge_vote(struct cluster *c, uint8_t from, const struct message *m)
                 return;
         note(c, NOTE_TRACE, CODE_NONE, node_name(c, from), "received this node's vote in leader election %u",
              m->ballot.term);
-        assert(c->state.voted_for == NODE_NONE); /* rule 1: one vote in a term */
+        assert(c->state.voted_for == NODE_NONE); /* rule 1: one vote per term */
         c->state.voted_for = from;
         if (c->role == ROLE_CANDIDATE)
                 step_down(c, "this node voted for another candidate");
         campaign_schedule(c, c->now);
-        save(c); /* the reply leaves when it is on disk */
+        save(c); /* The vote is sent only when it is on disk. */
 }
 
 void raise_take_after_left(struct cluster *c, span left)
@@ -208,6 +220,7 @@ static void campaign_begin(struct cluster *c)
         arbiter_watch(c);
 }
 
+/* Returns the peers that have granted their vote (`real`) or their pre-vote to this node. */
 static uint64_t nodes_for_us(const struct cluster *c, bool real)
 {
         uint64_t nodes = 0;
@@ -223,8 +236,10 @@ static bool peers_elect(const struct cluster *c, bool real)
         return votes_suffice(c, nodes_for_us(c, real) | 1ULL << c->settings->self, false);
 }
 
-/* An arbiter that keeps no document elects whoever comes back alone, too. Who goes on without the other now,
- * and has the newest document, is ahead of it by terms: so the other's is dropped when they meet. */
+/* Returns the term for this node's candidacy (K3). An arbiter that stores no replicated state also elects a
+ * node that returns alone with an outdated version. A node that continues without its peer, and knows that it
+ * has the newest version, therefore skips several terms. When the two nodes reconnect, the peer's version is
+ * then the one that is discarded. */
 static uint32_t next_term(const struct cluster *c)
 {
         bool alone = c->settings->arbiter_forgets && c->abreast && !peers_elect(c, false);
@@ -251,8 +266,9 @@ static bool quorum(struct cluster *c, bool own, bool real)
         uint64_t nodes = nodes_for_us(c, real) | (own ? 1ULL << c->settings->self : 0);
         bool arbiter = real ? c->arbiter.voted : c->arbiter.prevoted;
 
-        /* Whoever has no document yet takes its file's word for who votes, and others may have been given
-         * another one: a strong arbiter founds no cluster, a majority of the nodes does. */
+        /* A node without a replicated state takes the voters from its configuration file, and other nodes may
+         * have different files. A strong arbiter's vote therefore does not count in the first election of a
+         * cluster, which needs a majority of the nodes (rule 20). */
         if (votes_suffice(c, nodes, arbiter && c->state.document.voters != 0))
                 return true;
         return !instant_before(c->arbiter_granted, c->campaign_began) &&
@@ -280,7 +296,8 @@ static void campaign_count(struct cluster *c)
         leader_begin(c);
 }
 
-/* An arbiter that is slower than the nodes is waited for, where its vote is all that is missing. */
+/* Returns when the candidacy is abandoned. An arbiter that is slower than the nodes gets additional time if
+ * its vote would complete the quorum. */
 static instant campaign_over(const struct cluster *c)
 {
         bool real = c->campaign == BALLOT_VOTE;

@@ -1,17 +1,19 @@
-/* Groups that run on all their nodes at once. Nothing of them is exclusive, so they need no lease and have no
- * owner: the document holds only what operators and failures say of them, and an epoch. A node starts an
- * epoch that it has not sealed, and keeps what runs under whatever epoch it was started; the leader gives a
- * new one when a node that has ended the last is to start again.
+/* Groups that run on all of their nodes at once (setting `everywhere`).
  *
- * Files may change their mind. Which of the two a group is stands in the document, and the leader changes it:
- * to everywhere when all who had it have let go, to one node when every node has been heard to run none of
- * it. */
+ * Nothing in such a group is exclusive, so it needs no lease and has no owner. The replicated state holds
+ * only the effects of commands, the recorded failures and an epoch. A node starts the group under any epoch
+ * that it has not sealed, and keeps a running instance under the epoch in which it was started. The leader
+ * issues a new epoch when a node that has sealed the last one must start the group again.
+ *
+ * The setting can change. The replicated state records the mode in effect (`spread`), and only the leader
+ * changes it. A group changes to `everywhere` when all of its former owners have stopped it. It changes to a
+ * single owner when every node has reported that it runs no part of the group. */
 #include "cluster/brain.h"
 #include "cluster/policies.h"
 
 #include "cluster/placement.h"
 
-/* --- the leader --- */
+/* --- The leader --- */
 
 static void spread(struct cluster *c, uint8_t g, enum group_spread spread)
 {
@@ -58,16 +60,19 @@ void everywhere_govern(struct cluster *c, uint8_t g)
 void everywhere_renew(struct cluster *c, uint8_t g)
 {
         if (assigned(c, g)->spread != GROUP_EVERYWHERE)
-                return; /* the epoch is an owner's */
+                return; /* The epoch belongs to an owner. */
         struct epoch epoch = next_epoch(c);
         document_group(&c->state.document, c->settings->group[g].id)->epoch = epoch;
 }
 
-/* --- from everywhere to one node --- */
+/* --- Changing from `everywhere` to a single owner --- */
 
-/* Each node starts such a group by itself, when it boots also unheard. So each must have been heard to run
- * none of it since it has the word that nobody may start it on its disk. That a node is off is not enough,
- * for it may be switched on; but of one that no file names any more somebody may say that it is gone. */
+/* Returns whether the node might still run the group, or start it again. A node starts an `everywhere` group
+ * on its own at boot, even without contact to the cluster. Each node must therefore have saved the version
+ * that forbids new starts, and must report that it runs no part of the group.
+ *
+ * It is not enough that a node is off, because it may be powered on again. The exception is a node that has
+ * been removed from the configuration and is confirmed to be off. */
 static bool may_run(const struct cluster *c, uint8_t g, uint8_t node)
 {
         const struct peer *p = &c->peer[node];
@@ -104,7 +109,7 @@ void everywhere_end(struct cluster *c, uint8_t g)
         }
 }
 
-/* --- this node --- */
+/* --- This node --- */
 
 static bool wanted_here(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
@@ -120,9 +125,12 @@ static bool wanted_here(const struct cluster *c, uint8_t g, const struct assignm
                !company_failed(c, group->company, self) && instances_allow(c, g);
 }
 
-/* Who comes after it stops before it: all of them when it is stopped, else those of this node. What is broken
- * waits for nobody: who stays would keep it from ever starting again. Nor does what is to have one node, nor one of several
- * `instances`, because dependents can use any of them. */
+/* Returns whether the group may stop now, or must wait for its dependents to stop first. If an operator has
+ * stopped the group, it waits for the dependents on all nodes; otherwise it waits for those on this node.
+ *
+ * A failed instance does not wait, because a dependent that keeps running would prevent its restart forever.
+ * Nor does a group that is changing to a single owner, or one of several `instances`, because dependents can
+ * use any instance. */
 static bool may_stop(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
         return c->tenure[g].hold == HOLD_FAILED || !a || a->spread != GROUP_EVERYWHERE ||
@@ -154,7 +162,7 @@ void everywhere_settle(struct cluster *c, uint8_t g)
                         restart_with_settle(c, g);
                 return;
         case HOLD_STUCK: tenure_stop_again(c, g); return;
-        case HOLD_WARM: /* it was to be the one, by the file of before */
+        case HOLD_WARM: /* This node was the target of a switchover under the previous configuration. */
                 tenure_stop(c, g,
                             "the group is now configured to run on all its nodes (setting 'everywhere')");
                 return;

@@ -3,7 +3,7 @@
 
 #include "cluster/append.h"
 
-/* Each group in `groups`, by name. */
+/* Appends the names of the groups in the mask `groups`, with `before` in front of the first. */
 static void append_names(const struct cluster *c, uint64_t groups, const char *before, char *text,
                          size_t size)
 {
@@ -13,7 +13,8 @@ static void append_names(const struct cluster *c, uint64_t groups, const char *b
         }
 }
 
-/* Only this node knows the exact cause of its own ineligibility. */
+/* Appends the node's eligibility for the group. The exact cause of ineligibility is known only for this
+ * node. */
 static void append_place(const struct cluster *c, uint8_t g, uint8_t node, enum place p, char *text,
                          size_t size)
 {
@@ -36,7 +37,8 @@ enum code cluster_eligibility(const struct cluster *c, uint8_t group, uint8_t no
         return place_code(p);
 }
 
-/* What the node is to the group, and whether it has room beside those that belong there. */
+/* Describes the node's eligibility for the group, and whether it has capacity next to the other groups that
+ * are placed there. */
 static void explain_node(const struct cluster *c, const struct placement_query *q, const struct placement *p,
                          uint8_t g, uint8_t node, char *text, size_t size)
 {

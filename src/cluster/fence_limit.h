@@ -1,4 +1,5 @@
-/* fence_limit.h - whether this node has used up its automatic attempts to fence another node. Changes nothing. */
+/* Queries whether this node has used up its automatic attempts to fence another node. They have no side
+ * effects. */
 #pragma once
 
 #include "base/instant.h"
@@ -10,5 +11,5 @@ struct arbiter_fence;
 struct cluster;
 
 bool cluster_fence_limit_reached(const struct cluster *c, uint8_t node, instant now);
-/* The fence arbiter counts its own attempts. */
+/* The same query for the fence arbiter, which counts its attempts separately. */
 bool arbiter_fence_limit_reached(const struct arbiter_fence *f, instant now);

@@ -1,9 +1,10 @@
-/* What a silent node still owes, and how that is settled without its word: it was powered off for certain, or
- * its watchdog has had the time to reset it (rules.md rules 14, 15, 23).
+/* Fencing, and the other ways to clear the debts of a silent node. A debt is cleared without a report from
+ * the node if the node is confirmed to be off, or if its watchdog has had time to reset it (docs/rules.md,
+ * rules 14, 15 and 23).
  *
- * The leader decides who is powered off; the devices are the edge's. What came of it stands in the document,
- * so that every later leader knows. A reset by the watchdog is counted from when every lease the node may
- * have had is over, by each leader anew. */
+ * The leader decides which node to fence, and haven-core operates the fence devices. The result is recorded
+ * in the replicated state, so that every later leader knows it. The watchdog wait begins when every lease
+ * that the node may have had has expired, and each new leader starts the wait again. */
 #include "base/duration.h"
 #include "cluster/brain.h"
 #include "cluster/fence_limit.h"
@@ -12,12 +13,13 @@
 
 #include <stdio.h>
 
-#define FENCE_AGAIN     span_s(1)   /* after the first failure: the device was busy, or a packet was lost */
-#define FENCE_RETRY     span_s(10)  /* and after each more */
-#define FENCE_TRIES_MAX 3           /* for one node, without being told to, */
-#define FENCE_WINDOW    span_s(600) /* within this: a node that dies again and again is a person's matter */
+/* delay after the first failure, which may be a busy device or a lost packet */
+#define FENCE_AGAIN     span_s(1)
+#define FENCE_RETRY     span_s(10)  /* delay after each further failure */
+#define FENCE_TRIES_MAX 3           /* automatic attempts per node within FENCE_WINDOW */
+#define FENCE_WINDOW    span_s(600) /* a node that keeps failing needs an operator */
 
-/* The newest boot of its supervisor that anybody has heard of; 0: none. */
+/* Returns the highest boot counter that is known for the node's supervisor, or 0 if none is known. */
 static uint64_t boot_known(const struct cluster *c, uint8_t node)
 {
         const struct document *d = &c->state.document;
@@ -32,7 +34,8 @@ static uint64_t boot_known(const struct cluster *c, uint8_t node)
         return boot;
 }
 
-/* One that nobody has ever heard of still may be switched off. */
+/* Returns the boot to record as fenced. The result is at least 1, because a node that has never been heard
+ * can still be powered off. */
 static uint64_t boot_to_end(const struct cluster *c, uint8_t node)
 {
         uint64_t boot = boot_known(c, node);
@@ -47,7 +50,9 @@ bool fenced(const struct cluster *c, uint8_t node)
         return m->fenced != 0 && m->fenced >= boot_known(c, node);
 }
 
-/* A node that leads by its own weak vote feeds its watchdog for ever: then its time proves nothing. */
+/* Returns whether the watchdog wait proves that this boot of the node has ended. With a weak arbiter it
+ * proves nothing, because an isolated node can remain a leader and keep sending keepalives to its
+ * watchdog. */
 static bool watchdog_counts(const struct cluster *c, uint8_t node, uint64_t boot)
 {
         const struct member *m = &c->state.document.member[node];
@@ -111,8 +116,9 @@ static bool uses_unfencing(const struct cluster *c, uint8_t node)
         return c->settings->unfencing & 1ULL << node;
 }
 
-/* Rule 38: fencing a node that has no access yet revokes nothing, and the unfencing may complete afterwards. The node must therefore
- * hold nothing until it has access, and until no record of that fencing is left that could settle a later debt. */
+/* Rule 38: fencing a node that has no access to the storage yet revokes nothing, and the unfencing may
+ * complete afterwards. The node must therefore hold nothing until it has access, and until no record of that
+ * fencing remains that could clear a later debt. */
 bool waits_for_storage(const struct cluster *c, uint8_t g)
 {
         const struct cluster_group *group = &c->settings->group[g];
@@ -133,8 +139,9 @@ static bool owes(const struct cluster *c, const struct cluster_group *g, uint8_t
         return false;
 }
 
-/* What it said before it fell silent pays nothing: but for an epoch of its own that it may hold still, it
- * owes one that it has never heard of, and pays by sealing that. */
+/* Records a debt for a node that may have started the group without this node's knowledge. The reports that
+ * the node sent before it fell silent must not clear the debt. Unless the node may still hold an epoch of its
+ * own, the debt therefore names a new epoch, which the node must first learn of and seal. */
 static void suspect(const struct cluster *c, uint8_t g, struct assignment *a, uint8_t node)
 {
         struct version v = c->state.document.version;
@@ -147,14 +154,16 @@ static void suspect(const struct cluster *c, uint8_t g, struct assignment *a, ui
         a->debt[a->debt_count++] = (struct debt){.node = node, .boot = boot_known(c, node), .epoch = epoch};
 }
 
-/* Such a group is recorded only when all nodes are online (govern_known), and cannot start before that. */
+/* Returns whether the group is still waiting for FEATURE_MAINTENANCE. Such a group is recorded only when all
+ * nodes are online (govern_known()), and cannot start before that. */
 static bool waits_for_level(const struct cluster *c, uint8_t g)
 {
         return !assigned(c, g) && c->settings->group[g].initial == CLUSTER_INITIAL_MAINTENANCE &&
                c->state.document.feature_level < FEATURE_MAINTENANCE;
 }
 
-/* It may hold data that our document gives to us. */
+/* Assumes that the node may be running any group with exclusive data that this node is not running, whatever
+ * the replicated state says. */
 static void distrust(struct cluster *c, uint8_t node)
 {
         struct document *d = &c->state.document;
@@ -171,8 +180,9 @@ static void distrust(struct cluster *c, uint8_t node)
         }
 }
 
-/* Elected without the others' votes, by a weak arbiter: our document may be long overtaken, by one under
- * which a silent node holds data. What it says of who is off is as old. */
+/* Distrusts all silent nodes after an election in which a weak arbiter replaced their votes. This node's
+ * replicated state may be long outdated, and a newer version may assign exclusive data to a silent node. Its
+ * records of which nodes are off are equally unreliable. */
 void fencing_distrust(struct cluster *c)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++)
@@ -180,8 +190,9 @@ void fencing_distrust(struct cluster *c)
                         distrust(c, i);
 }
 
-/* `nodes` voted, and a weak arbiter has just changed in their place who does. They go on by what they know,
- * by weak votes of their own, though none is left among those who vote now: no watchdog ends that. */
+/* Distrusts the silent nodes among the former voters (`nodes`), after a weak arbiter has committed a
+ * membership change in their place. These nodes continue with the old membership and with weak votes of their
+ * own, even if the new membership has no arbiter. Their watchdogs therefore prove nothing. */
 void fencing_distrust_former(struct cluster *c, uint64_t nodes)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++)
@@ -191,8 +202,9 @@ void fencing_distrust_former(struct cluster *c, uint64_t nodes)
                 }
 }
 
-/* Whether `node`, leading by a weak vote of its own, could give this group to itself without our knowing. One
- * that has left does the same with us when it comes back alone: it does not start it either. */
+/* Returns whether `node` could assign the group to itself without this node's knowledge, as a leader with a
+ * weak vote of its own. A node that has left cleanly cannot: if it returns alone, it distrusts this node in
+ * turn and does not start the group. */
 static bool may_take_unheard(const struct cluster *c, uint8_t g, uint8_t node)
 {
         const struct cluster_group *group = &c->settings->group[g];
@@ -201,8 +213,8 @@ static bool may_take_unheard(const struct cluster *c, uint8_t g, uint8_t node)
                !fenced(c, node) && !owes(c, group, node);
 }
 
-/* What was committed by a weak arbiter in place of a voter, that voter may not know: what it heard released
- * it may give to itself, as we do. */
+/* A voter that a weak arbiter has replaced in a commit may not know the committed version. Like this node,
+ * that voter may assign to itself any group that it has seen released. */
 void fencing_doubt(struct cluster *c)
 {
         if (c->alone.n == 0 || arbiter_kind(c) != CLUSTER_ARBITER_WEAK)
@@ -229,9 +241,10 @@ bool fencing_in_doubt(const struct cluster *c, uint8_t g)
         return false;
 }
 
-/* --- whom to power off --- */
+/* --- Deciding which nodes to fence --- */
 
-/* A weak leader powers off whoever could take its data: the other side of a split will try the same. */
+/* Returns whether the node might be using exclusive data. With a weak arbiter, this includes every node that
+ * could take over such data, because the other side of a network partition will try to do so. */
 static bool stands_in_the_way(const struct cluster *c, uint8_t node)
 {
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
@@ -244,8 +257,9 @@ static bool stands_in_the_way(const struct cluster *c, uint8_t node)
         return false;
 }
 
-/* Rule 23: a node that has just started does not shoot whom it has not heard yet. With a weak arbiter that
- * holds for ever: two nodes that do not hear each other would end each other in turn at every boot. */
+/* Rule 23: a node that has just started does not fence a peer that it has not heard yet. With a weak arbiter,
+ * this restriction never expires, because two nodes that cannot reach each other would power each other off
+ * at every boot. */
 static bool started_long_ago(const struct cluster *c, uint8_t node)
 {
         if (c->peer[node].heard_at_all.us != 0)
@@ -254,7 +268,9 @@ static bool started_long_ago(const struct cluster *c, uint8_t node)
                instant_reached(c->now, instant_add(c->started, c->settings->start_wait));
 }
 
-/* Heard again, it gets the time to prove that it hears us; over a one-way link it never will. */
+/* Returns whether the node is unreachable for the purpose of fencing. A node whose messages arrive again gets
+ * time to prove that it receives this node's messages. Over a one-way link it never will, so that time is
+ * limited. */
 static bool silent(const struct cluster *c, uint8_t node)
 {
         const struct peer *p = &c->peer[node];
@@ -266,7 +282,8 @@ static bool silent(const struct cluster *c, uint8_t node)
                span_between(instant_max(p->heard, p->met), c->now).us >= 4 * dead.us;
 }
 
-/* With a weak arbiter, a leader that is in maintenance could power off the only node that may run the groups. */
+/* Returns whether maintenance forbids fencing the node. With a weak arbiter, a leader that is in maintenance
+ * could power off the only node that may run the groups. */
 static bool maintenance_forbids(const struct cluster *c, uint8_t node)
 {
         const struct document *d = &c->state.document;
@@ -282,15 +299,16 @@ static bool wants_off(const struct cluster *c, uint8_t node)
                started_long_ago(c, node) && stands_in_the_way(c, node);
 }
 
-/* Two leaders of a split shoot one after the other: first who holds data, then by rank. Two nodes can do with less: each
- * has a turn of its own whether the other holds any or not. */
+/* Returns the delay that decides a fence race between the leaders on both sides of a network partition. Nodes
+ * that hold exclusive data act first, and then the others, each in the order of their indices. Two nodes need
+ * shorter delays, because their delays differ whether or not the peer holds data. */
 static span race_delay(const struct cluster *c, uint8_t node)
 {
         span delay = c->settings->fence_delay[node];
         bool holds = false;
 
         if (arbiter_kind(c) != CLUSTER_ARBITER_WEAK)
-                return SPAN_ZERO; /* there is one leader */
+                return SPAN_ZERO; /* There is only one leader, so no race is possible. */
         for (uint8_t g = 0; g < c->settings->group_count; g++)
                 holds |= needs_data(c, &c->settings->group[g]) && c->tenure[g].hold >= HOLD_STARTING;
         int self = c->settings->self, count = c->settings->node_count;
@@ -341,14 +359,16 @@ static void begin(struct cluster *c, uint8_t node)
                      ? failure
                      : "the node is unreachable and might still be using data that another node must take over");
         f->running = true;
-        f->tries += !f->ordered && f->failures != 1; /* the second try is one with the first */
+        /* The first retry counts as part of the first attempt. */
+        f->tries += !f->ordered && f->failures != 1;
         f->ordered = false;
         f->boot = boot_to_end(c, node);
         set_fencing(c, node, true);
         act_on_node(c, ACTION_FENCE, node);
 }
 
-/* It was off, and is heard under the same boot: whoever said so was wrong, or lied. */
+/* Detects a node that is recorded as off but sends heartbeats from the same boot, which means that the report
+ * of the power-off was wrong. */
 static void notice_alive(struct cluster *c, uint8_t node)
 {
         const struct fencing *f = &c->peer[node].fencing;
@@ -362,7 +382,8 @@ static void notice_alive(struct cluster *c, uint8_t node)
              uses_unfencing(c, node) ? "this is normal after storage fencing; otherwise, " : "");
 }
 
-/* A node survives storage fencing, and can become the leader while it is recorded as fenced. */
+/* Clears this leader's own fencing record. A node survives storage fencing, and can become the leader while
+ * it is recorded as fenced. */
 static void forget_own_fencing(struct cluster *c)
 {
         uint8_t self = c->settings->self;
@@ -397,7 +418,7 @@ void fencing_settle(struct cluster *c)
                 if (f->running)
                         continue;
                 if (!f->ordered && !wants_off(c, i) && (fenced(c, i) || !on_failure_fence_reason(c, i))) {
-                        set_fencing(c, i, false); /* what the leader before us had begun */
+                        set_fencing(c, i, false); /* The previous leader may have begun to fence it. */
                         f->due = INSTANT_LONG_AGO;
                         f->failures = 0;
                         continue;
@@ -418,7 +439,7 @@ void fencing_ended(struct cluster *c, const struct cluster_event *event)
         if (event->node >= c->settings->node_count || is_self(c, event->node))
                 return;
         struct fencing *f = &c->peer[event->node].fencing;
-        if (!f->running) { /* the arbiter's own doing */
+        if (!f->running) { /* The fence arbiter began this fencing. */
                 if (!event->yes || !instant_before(c->peer[event->node].heard_at_all, event->asked))
                         return;
                 f->boot = boot_to_end(c, event->node);

@@ -1,5 +1,6 @@
-/* Where the cluster finds its own speed (pace.h): what this node notes, says and hears, and what the leader makes of
- * it. The change itself is the one that files can ask for (membership.c). */
+/* Automatic tuning of `heartbeat` and `dead` (pace.h). Each node measures delays and reports them to its
+ * peers, and the leader chooses the timing from these reports. A change takes effect in the same way as a
+ * change in the configuration (membership.c). */
 #include "base/duration.h"
 #include "cluster/brain.h"
 
@@ -7,13 +8,13 @@
 
 _Static_assert(PACE_LINKS == CLUSTER_LINKS_MAX, "each link is a source");
 
-#define BREATH    span_ms(1) /* less is no lateness: timers count in it */
-#define BEGINNING span_s(5)  /* so long a core that has just started, here or there, is busy with that */
-#define OUTAGE    span_s(1)  /* more is none: nothing that may be chosen outlasts it */
+#define BREATH    span_ms(1) /* shorter delays are ignored, because this is the timer resolution */
+#define BEGINNING span_s(5)  /* delays are ignored for this long after either haven-core has started */
+#define OUTAGE    span_s(1)  /* longer delays are outages, which no tuned timeout could cover */
 #define SAY_EVERY span_s(1)
-#define CALM      6         /* rounds between two steps down */
-#define MEANWHILE span_s(2) /* so long others may still speak as seldom as before */
-#define WORDLESS  span_s(5) /* who speaks for so long, and not of what comes late, takes no part */
+#define CALM      6         /* rounds without a change before `dead` may be lowered */
+#define MEANWHILE span_s(2) /* how long peers may still use the previous, longer heartbeat interval */
+#define WORDLESS  span_s(5) /* a peer that sends no delay report for this long does not support tuning */
 
 static bool is_pacing(const struct cluster *c)
 {
@@ -22,8 +23,9 @@ static bool is_pacing(const struct cluster *c)
         return c->settings->pace_round.us && (!c->settings->pace_unasked || d->paces || d->version.n == 0);
 }
 
-/* A file without times has the digest of one that names the default ones, and an earlier release reads these in it. Such a
- * node does not say how late it wakes, and has its way. */
+/* A configuration file without timing has the same digest as one that sets the default values, and an older
+ * release uses those defaults. Such a node does not report its delays, so the cluster keeps the defaults
+ * too. */
 bool pacing_chooses(const struct cluster *c)
 {
         for (uint8_t i = 0; c->settings->pace_unasked && i < c->settings->node_count; i++)
@@ -42,7 +44,8 @@ static void late(struct cluster *c, uint8_t source, uint8_t node, span by)
         c->pacing.look |= 2 * by.us > c->pacing.own.needs.us;
 }
 
-/* The time since then, without that in which we stood still ourselves, or the other side says that it did. */
+/* Returns the time since `then`, minus the last pause of this node and the last pause that the peer has
+ * reported, if they fell into that time. */
 static span since(const struct cluster *c, uint8_t node, instant then)
 {
         const struct peer *p = &c->peer[node];
@@ -70,7 +73,8 @@ void pacing_wake(struct cluster *c)
                 late(c, PACE_SELF, c->settings->self, by);
 }
 
-/* One heartbeat may be lost: leases outlast that (pace_bears()), or it is repeated. */
+/* Records the gap between two messages on a link as a delay. One lost heartbeat is not counted, because
+ * leases allow for it (pace_bears()) or it is retransmitted. */
 static void end_silence(struct cluster *c, uint8_t node, uint8_t link)
 {
         struct peer_link *l = &c->peer[node].link[link];
@@ -106,14 +110,14 @@ void pacing_heard(struct cluster *c, const struct message *m, uint8_t link)
                 p->paces = true;
                 p->repeats = w->repeats;
                 p->wordless = SPAN_ZERO;
-        } else { /* a silence counts as one heartbeat */
+        } else { /* A long gap counts as only one heartbeat interval. */
                 p->wordless = span_add(p->wordless,
                                        span_min(span_between(p->heard_at_all, c->now), c->timing.heartbeat));
         }
         end_silence(c, m->from, link);
-        /* an answer that was given at once: how long the way takes, there and back */
+        /* An acknowledgment that was sent immediately measures the round-trip time. */
         const struct sent *s = m->answer.present && m->wants_grant ? sent_find(p, m->answer.seq) : NULL;
-        if (s && instant_before(p->answered, s->at)) /* not one that is repeated for want of a grant */
+        if (s && instant_before(p->answered, s->at)) /* Skip one that is repeated because no grant arrived. */
                 late(c, link, m->from, since(c, m->from, s->at));
 }
 
@@ -147,9 +151,10 @@ void pacing_say(struct cluster *c, instant now, uint8_t to, struct pace_word *w)
         p->pace_due = instant_add(now, SAY_EVERY);
 }
 
-/* --- what follows from it --- */
+/* --- Choosing the timing --- */
 
-/* Heartbeats that come more often from now on did not a moment ago. */
+/* Tracks changes of the timing, and logs them. After the heartbeat interval has been shortened, peers may
+ * briefly keep using the longer one. */
 static void follow_timing(struct cluster *c)
 {
         struct pacing *g = &c->pacing;
@@ -163,7 +168,8 @@ static void follow_timing(struct cluster *c)
         g->heartbeat = c->timing.heartbeat;
         if (t->dead.us != t->lease_dead.us || t->dead.us == g->told.us)
                 return;
-        if (g->told.us && c->role != ROLE_LEADER) /* who leads has said why */
+        /* The leader has already logged the change and its reason. */
+        if (g->told.us && c->role != ROLE_LEADER)
                 note(c, NOTE_TIMING, CODE_TIMING_TUNED, "",
                      "auto-tuning has changed the timing: now using heartbeat interval %s and failure timeout %s (the failure timeout was %s)",
                      duration_exact(t->heartbeat, h), duration_exact(t->dead, d),
@@ -188,11 +194,12 @@ void pacing_settle(struct cluster *c)
                 return;
         for (uint8_t i = 0; i < c->settings->node_count; i++)
                 c->peer[i].pace_due = INSTANT_LONG_AGO;
-        c->changed |= !pace_bears(&c->timing, g->own.needs); /* the leader is to know before it comes worse */
+        /* The leader must learn of this before the delays get worse. */
+        c->changed |= !pace_bears(&c->timing, g->own.needs);
 }
 
-/* Whether all ask again for what they miss, so that a heartbeat may be longer. An earlier release does not; who has not
- * said it yet changes nothing. */
+/* Returns whether all voters retransmit unanswered messages, which allows a longer heartbeat interval. Older
+ * releases do not. While a voter has not reported either way, the current choice is kept. */
 static bool all_repeat(const struct cluster *c)
 {
         const struct document_timing *t = &c->state.document.timing;
@@ -209,7 +216,7 @@ static bool all_repeat(const struct cluster *c)
         return known || t->heartbeat.us == pace_heartbeat(t->dead, true).us;
 }
 
-/* What all nodes have said, of which the worst counts. */
+/* Returns the worst of the delays that this node and the online peers have reported. */
 static struct cluster_pace worst_of_all(const struct cluster *c)
 {
         struct cluster_pace all = {.chosen = pacing_chooses(c),
@@ -244,7 +251,7 @@ struct cluster_pace cluster_pace(const struct cluster *c)
         return all;
 }
 
-/* Whether all who have to agree to a change can. */
+/* Returns whether all voters are online, can vote and have the same configuration, as a change requires. */
 static bool all_there(const struct cluster *c)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++)
@@ -287,7 +294,7 @@ void pacing_govern(struct cluster *c)
                 return;
         }
         if (g->dead.us == 0)
-                pacing_begin(c); /* by a file that is new */
+                pacing_begin(c); /* A reload has enabled the tuning. */
         if (!all_there(c))
                 return;
         struct cluster_pace p = worst_of_all(c);

@@ -1,12 +1,14 @@
-/* Who is fit for what: the facts that placement (placement.h) is computed from. */
+/* Determines each node's eligibility for each group, which is the input for placement (placement.h). */
 #include "cluster/brain.h"
 
+/* Returns whether the node is online: it is this node, or a proven message from it arrived within the failure
+ * timeout. */
 bool peer_present(const struct cluster *c, uint8_t node)
 {
         return is_self(c, node) || peer_heard_within(c, node, c->timing.dead);
 }
 
-/* What a node is to every group: FIT, or why to none. */
+/* Returns PLACE_FIT, or the reason why the node can run no group at all. */
 static enum place place_of_node(const struct cluster *c, uint8_t node)
 {
         bool self = is_self(c, node);
@@ -24,7 +26,8 @@ static enum place place_of_node(const struct cluster *c, uint8_t node)
         return member_is_unmanaged(&c->state.document.member[node]) ? PLACE_MAINTENANCE : PLACE_FIT;
 }
 
-/* A node in standby runs no groups; programs that somebody else runs there go on. */
+/* A node in standby runs no groups, but programs that haven does not manage keep running there and may need
+ * locks. */
 bool may_have_locks(const struct cluster *c, uint8_t node)
 {
         enum place p = place_of_node(c, node);
@@ -82,8 +85,9 @@ enum place fitness(const struct cluster *c, uint8_t g, uint8_t node)
         return p == PLACE_FIT ? place_of(c, g, assigned(c, g), node) : p;
 }
 
-/* Each loss of a node within ten minutes doubles its wait, so that flapping moves nothing for long (I5). A
- * penalty that has just become less counts as a return, for the same reason. */
+/* Returns whether the node has been stable for long enough to allow a failback. Each further failure within
+ * ten minutes doubles the wait, so that a flapping node causes few moves (docs/safety.md, I5). For the same
+ * reason, a decrease of the node's penalty counts as a return of the node. */
 static bool settled(const struct cluster *c, const struct cluster_group *g, uint8_t node)
 {
         const struct peer *p = &c->peer[node];

@@ -1,8 +1,10 @@
-/* What may be needed soon is begun early: while a silent owner's leases run out, the network is asked whether
- * somebody answers for its addresses, so that nothing is left to wait for when they may be taken. */
+/* Early probing of virtual IPs. While the lease of a silent owner runs out, the node that would take over
+ * probes whether another host answers for the group's addresses. The probe then does not delay the
+ * failover. */
 #include "cluster/brain.h"
 
-/* An answer grows old: where `dead` is long, the question is put so long before its end. */
+/* The result of a probe becomes outdated. With a long `dead`, the probe therefore begins only this long
+ * before the timeout. */
 #define AHEAD span_s(1)
 
 static span asks_after(const struct cluster *c)
@@ -15,8 +17,9 @@ static bool is_silent(const struct cluster *c, uint8_t node)
         return !is_self(c, node) && !peer_heard_within(c, node, asks_after(c));
 }
 
-/* Asked by whoever would take it, leader or not: a follower that has to be elected first has no time left
- * then. */
+/* Returns the group's entry if another node owns the group and this node holds no part of it; otherwise NULL.
+ * The node that would take over probes whether or not it is the leader, because a follower has no time left
+ * after its election. */
 static const struct assignment *may_be_taken(const struct cluster *c, uint8_t g)
 {
         const struct assignment *a = assigned(c, g);
@@ -27,7 +30,7 @@ static const struct assignment *may_be_taken(const struct cluster *c, uint8_t g)
         return a;
 }
 
-/* For the groups that would come here if all who are silent were gone. */
+/* Starts probes for the groups that would fail over to this node if all silent nodes were offline. */
 static void ask(struct cluster *c)
 {
         struct placement_query q;
@@ -66,7 +69,7 @@ void foresee(struct cluster *c)
                 }
                 if (a && care->asked)
                         act(c, ACTION_ASK_NO_MORE, g, a->epoch, false);
-                care->foreseen = (struct epoch){0}; /* the next silence is asked about anew */
+                care->foreseen = (struct epoch){0}; /* Probe again when the owner next falls silent. */
                 care->asked = false;
         }
         if (news)

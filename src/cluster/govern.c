@@ -1,6 +1,7 @@
-/* The leader's decisions: each pass compares what the document gives with what nodes say and where groups
- * belong, and writes the next version if something must change. One version is in flight at a time: until a
- * quorum has it, nothing else is decided (rules 11-17). */
+/* The leader's decisions about groups (rules 11-17). Each pass compares the assignments in the replicated
+ * state with the reports of the nodes and with the result of placement, and creates a new version if
+ * something must change. Only one version is in flight at a time: nothing else is decided until a quorum has
+ * stored it. */
 #include "cluster/brain.h"
 #include "cluster/maintenance.h"
 #include "cluster/migration.h"
@@ -24,8 +25,8 @@ struct document *document_edit(struct cluster *c)
         return d;
 }
 
-/* Epochs are never given twice. After a split two authors may share a term, so the author is part of the
- * number. */
+/* Returns the epoch for the version that is being created. Epochs must never repeat. After a network
+ * partition, two leaders may share a term, so the number includes the author's index. */
 struct epoch next_epoch(struct cluster *c)
 {
         struct version v = document_edit(c)->version;
@@ -53,6 +54,8 @@ static bool hold_is_released(const struct hold *h, struct epoch epoch)
         return h->state == HOLD_NONE && epoch_compare(h->sealed, epoch) >= 0;
 }
 
+/* Returns whether the node has reported that it has stopped the group in `epoch`, which it held under `boot`
+ * (or BOOT_ANY). */
 bool peer_released(const struct cluster *c, uint8_t node, uint8_t group, uint64_t boot, struct epoch epoch)
 {
         const struct peer *p = &c->peer[node];
@@ -64,7 +67,7 @@ bool peer_released(const struct cluster *c, uint8_t node, uint8_t group, uint64_
         }
         if (p->heard.us == 0)
                 return false;
-        /* rule 13: a later boot speaks only after it has cleaned up */
+        /* Rule 13: a later boot reports HOLD_NONE only after it has stopped all leftover resources. */
         if (boot && p->incarnation.boot > boot)
                 return is->knows && is->hold.state == HOLD_NONE;
         return is->knows && hold_is_released(&is->hold, epoch);
@@ -79,19 +82,20 @@ bool peer_holds(const struct cluster *c, uint8_t node, uint8_t group, struct epo
         return h.state >= HOLD_STARTING && epoch_equal(h.epoch, epoch);
 }
 
-/* --- one group --- */
+/* --- One group --- */
 
 static struct assignment *edit_group(struct cluster *c, uint8_t g)
 {
         struct assignment *a = maintenance_add_group(document_edit(c), &c->settings->group[g]);
 
-        assert(a); /* the configuration has no more groups than the document has room for */
+        assert(a); /* The document has an entry for every group that a configuration can have. */
         if (is_lock(c, g))
                 memcpy(a->lock, c->settings->group[g].name, sizeof(a->lock));
         return a;
 }
 
-/* What cannot be remembered as owed is not taken: a debt that is forgotten is a second owner. */
+/* Returns whether a debt can be recorded for the node. If not, the group must not be taken from the node,
+ * because a forgotten debt could lead to a second owner. */
 static bool can_owe(const struct assignment *a, uint8_t node)
 {
         for (uint8_t i = 0; i < a->debt_count; i++)
@@ -103,8 +107,8 @@ static bool can_owe(const struct assignment *a, uint8_t node)
 static void add_debt(struct cluster *c, struct assignment *a, uint8_t node, uint64_t boot, struct epoch epoch)
 {
         if (a->debt_count == DOCUMENT_DEBTS_MAX) {
-                /* forgetting the oldest would let it be a second owner: remember the newest in its place only
-                 * for the same node, else keep what is owed */
+                /* Dropping the oldest debt could lead to a second owner. Replace only debts of the same node,
+                 * and keep all others. */
                 for (uint8_t i = 0; i < a->debt_count; i++)
                         if (a->debt[i].node == node)
                                 a->debt[i] = (struct debt){.node = node, .boot = boot, .epoch = epoch};
@@ -115,7 +119,7 @@ static void add_debt(struct cluster *c, struct assignment *a, uint8_t node, uint
              "has not confirmed that it stopped a group that was assigned to it");
 }
 
-/* Why it does not go to the node that it prefers; "" if it does. */
+/* Returns why the group does not go to its preferred node, or "" if it does or if that node is eligible. */
 static const char *why_not_first(const struct cluster *c, uint8_t g, uint8_t node,
                                  char text[static NOTE_TEXT])
 {
@@ -144,15 +148,17 @@ static void give(struct cluster *c, uint8_t g, uint8_t node, enum placement_reas
              why_not_first(c, g, node, first));
 }
 
-/* Whoever has to let go in a move has done so: also one to whom the group was given back meanwhile, and who
- * has begun anew in the very step in which its stop ended (rule 12: it could not before). */
+/* Returns whether the source of a switchover has released the group. This includes a source to which the
+ * group was assigned again in the meantime, and which started the new epoch in the same step in which its
+ * stop ended. It could not have started any earlier (rule 12). */
 static bool from_released(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
         return peer_released(c, a->from, g, BOOT_ANY, a->from_epoch) ||
                (a->from == a->owner && peer_holds(c, a->owner, g, a->epoch));
 }
 
-/* It did, or it died and what it held is owed, or it is waited for. */
+/* Clears `from` when the source of a switchover has released the group. If the source has failed instead and
+ * its lease has expired, replaces `from` with a debt. */
 static void settle_from(struct cluster *c, uint8_t g, const struct assignment *a)
 {
         uint8_t from = a->from;
@@ -164,7 +170,8 @@ static void settle_from(struct cluster *c, uint8_t g, const struct assignment *a
         } else if (!peer_present(c, from) && instant_reached(c->now, leases_over(c, from)) &&
                    can_owe(a, from)) {
                 struct assignment *edit = edit_group(c, g);
-                /* the boot it held under is not on record: no later one than this */
+                /* The boot under which the source held the group is not recorded, but it cannot be later than
+                 * the newest known one. */
                 uint64_t boot = boot_of(c, from), known = c->state.document.member[from].boot;
                 add_debt(c, edit, from, boot > known ? boot : known, edit->from_epoch);
                 edit->from = NODE_NONE;
@@ -188,7 +195,8 @@ static void pay_debts(struct cluster *c, uint8_t g, const struct assignment *a)
         }
 }
 
-/* Rule 25: after a split under a weak arbiter the owner from before it keeps the group, the other lets go. */
+/* Rule 25: after a network partition with a weak arbiter, the owner from before the partition keeps the
+ * group, and the other node stops it. Returns whether the assignment was changed. */
 static bool heal(struct cluster *c, uint8_t g, const struct assignment *a)
 {
         for (uint8_t i = 0; i < a->debt_count; i++) {
@@ -196,7 +204,9 @@ static bool heal(struct cluster *c, uint8_t g, const struct assignment *a)
                 if (!peer_holds(c, d.node, g, d.epoch) || boot_of(c, d.node) != d.boot)
                         continue;
                 if (fitness(c, g, d.node) != PLACE_FIT && fitness(c, g, d.node) != PLACE_MAINTENANCE)
-                        continue; /* it has it, but it cannot serve it: the newer owner keeps it */
+                        /* The former owner runs the group but is not eligible, so the newer owner keeps
+                         * it. */
+                        continue;
                 struct assignment *edit = edit_group(c, g);
                 note(c, NOTE_SPLIT, CODE_SPLIT_HEALED, c->settings->group[g].name,
                      "a network partition has ended with the group running on two nodes; %s started the group first and keeps running it, and %s stops the group",
@@ -214,7 +224,8 @@ static bool heal(struct cluster *c, uint8_t g, const struct assignment *a)
         return false;
 }
 
-/* What an operator wished for the group and those it goes with is over: it failed there, or the node died. */
+/* Cancels an operator's move to `node` for the group and for those that run with it, because the group has
+ * failed there or the node has failed. */
 static void forget_wish(struct cluster *c, uint8_t g, uint8_t node)
 {
         uint64_t unit = c->settings->group[g].with | 1ULL << g;
@@ -229,6 +240,8 @@ static void forget_wish(struct cluster *c, uint8_t g, uint8_t node)
         }
 }
 
+/* Records that the group has failed on the node, so that it avoids that node. `what` begins the log
+ * message. */
 void blame(struct cluster *c, uint8_t g, uint8_t node, const char *what)
 {
         struct assignment *a = edit_group(c, g);
@@ -243,6 +256,7 @@ void blame(struct cluster *c, uint8_t g, uint8_t node, const char *what)
              what, node_name(c, node), c->settings->group[g].name, c->settings->group[g].name);
 }
 
+/* Removes the failure records that have expired. */
 void forgive(struct cluster *c, uint8_t g, const struct assignment *a)
 {
         span after = c->settings->group[g].forgive_after;
@@ -252,7 +266,8 @@ void forgive(struct cluster *c, uint8_t g, const struct assignment *a)
                 if (!(a->failed & 1ULL << i))
                         continue;
                 if (due->us == 0)
-                        *due = instant_add(c->now, after); /* blamed under another leader: count anew */
+                        /* An earlier leader recorded the failure, so restart the timer. */
+                        *due = instant_add(c->now, after);
                 if (!instant_reached(c->now, *due))
                         continue;
                 edit_group(c, g)->failed &= ~(1ULL << i);
@@ -276,7 +291,7 @@ static void refuse_for_a_while(struct cluster *c, uint8_t g, uint8_t node)
              node_name(c, node), care->refusals);
 }
 
-/* What the owner says of its epoch: did it fail? */
+/* Records any failure that the owner reports for its current epoch. */
 static void judge_owner(struct cluster *c, uint8_t g, const struct assignment *a)
 {
         struct hold h = hold_on(c, a->owner, g);
@@ -298,7 +313,8 @@ static void judge_owner(struct cluster *c, uint8_t g, const struct assignment *a
                 blame(c, g, a->owner, "failed to start on");
 }
 
-/* A move that cannot end at its target goes back to where it still runs (rule 16). */
+/* Cancels a switchover if the group is to go to the source (`to`), and the source still runs it (rule 16).
+ * Returns whether the switchover was canceled. */
 static bool turn_back(struct cluster *c, uint8_t g, uint8_t to)
 {
         struct assignment *a = edit_group(c, g);
@@ -316,7 +332,8 @@ static bool turn_back(struct cluster *c, uint8_t g, uint8_t to)
         return true;
 }
 
-/* Rule 16: the target's replica has not caught up, and the old owner can go on. */
+/* Returns whether the target has declined the switchover because its replica has not caught up, and the old
+ * owner can keep the group (rule 16). */
 static bool is_declined(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
         if (a->from == NODE_NONE || a->owner == NODE_NONE || fitness(c, g, a->from) != PLACE_FIT ||
@@ -349,7 +366,7 @@ static void move(struct cluster *c, uint8_t g, uint8_t to, enum placement_reason
 
         if (!peer_released(c, now->owner, g, now->owner_boot, now->epoch)) {
                 if (now->from != NODE_NONE)
-                        return; /* rule 16: one move at a time */
+                        return; /* rule 16: one switchover at a time */
                 struct assignment *a = edit_group(c, g);
                 a->from = a->owner;
                 a->from_epoch = a->epoch;
@@ -359,7 +376,8 @@ static void move(struct cluster *c, uint8_t g, uint8_t to, enum placement_reason
         give(c, g, to, why);
 }
 
-/* Groups that no file names any more keep their last epoch in the document until the room is wanted. */
+/* Frees an entry if the document is full, and returns whether one is free. Groups that were removed from the
+ * configuration keep their entry, with their last epoch, until the space is needed. */
 static bool make_room(struct cluster *c)
 {
         struct document *d = &c->state.document;
@@ -375,8 +393,8 @@ static bool make_room(struct cluster *c)
         return d->group_count < DOCUMENT_GROUPS_MAX;
 }
 
-/* What is proven, owed, forgiven, failed. It is not placed if it has just been given back to its owner from
- * before a split, has no owner, or is suspended. */
+/* The group is not placed if it has just been returned to its owner from before a network partition, runs
+ * everywhere, is being migrated, or is suspended. */
 bool govern_tend(struct cluster *c, uint8_t g, const struct assignment *a)
 {
         bool everywhere = c->settings->group[g].everywhere, suspended = is_suspended(c, g);
@@ -407,7 +425,7 @@ bool govern_tend(struct cluster *c, uint8_t g, const struct assignment *a)
         return true;
 }
 
-/* --- where it goes --- */
+/* --- Placement --- */
 
 static bool owes(const struct assignment *a, uint8_t node)
 {
@@ -417,8 +435,8 @@ static bool owes(const struct assignment *a, uint8_t node)
         return false;
 }
 
-/* Groups that the document has on `node`, or that have to let go there first: who was taken from may still be
- * stopping. */
+/* Returns the groups that occupy the node: those that it owns, and those that it has yet to release. A node
+ * from which a group was taken may still be stopping that group. */
 static uint64_t groups_on(const struct cluster *c, uint8_t node)
 {
         uint64_t groups = 0;
@@ -431,7 +449,7 @@ static uint64_t groups_on(const struct cluster *c, uint8_t node)
         return groups;
 }
 
-/* Those who come after it stop before it. */
+/* Returns whether a dependent of the group is still assigned or running, and must stop first. */
 static bool others_come_first(const struct cluster *c, uint8_t g)
 {
         for (uint8_t o = 0; o < c->settings->group_count; o++) {
@@ -448,8 +466,9 @@ static bool others_come_first(const struct cluster *c, uint8_t g)
         return false;
 }
 
-/* At the first placing, a preferred node that starts at the same time is waited for: until it hears us, which its
- * first message does not show. */
+/* Returns whether to delay the assignment of a group without an owner, because a preferred node may be
+ * starting at the same time as the leader. The wait lasts until that node has proved that it receives this
+ * node's messages, which its first message does not do. */
 static bool wait_for_preferred(const struct cluster *c, const struct placement_query *q,
                                const struct placement *p)
 {
@@ -463,8 +482,9 @@ static bool wait_for_preferred(const struct cluster *c, const struct placement_q
         return false;
 }
 
-/* One switch serves several: when it is back, whoever has its carrier first gives the owner, and those who
- * are preferred, a moment to follow. */
+/* Returns whether to delay a move briefly after a node has become ready (rule 34). Several nodes may share
+ * one network switch. When it comes back, the owner and the preferred nodes get a moment to regain their
+ * carrier too. */
 static bool wait_for_able(struct cluster *c, const struct placement_query *q, const struct placement *p)
 {
         const struct cluster_group *lead = &c->settings->group[p->lead];
@@ -486,8 +506,8 @@ static bool wait_for_able(struct cluster *c, const struct placement_query *q, co
         return seat != NODE_NONE && place_is_unable(placement_place(q, p->unit, seat));
 }
 
-/* Whether the group leaves where it is even if it cannot go yet where it belongs: it cannot stay, or somebody
- * waits for its room. So no two wait for each other. */
+/* Returns whether the group must leave its node even if it cannot move to its target yet: it cannot stay, or
+ * another group needs the capacity. This keeps two groups from waiting for each other. */
 static bool must_leave(enum placement_reason why)
 {
         return why != PLACEMENT_WANTED && why != PLACEMENT_FAILBACK;
@@ -501,7 +521,8 @@ static bool is_on(const struct cluster *c, uint64_t unit, uint8_t node)
         return true;
 }
 
-/* Whether any of the unit has still to end a move before it can go there (rule 16). */
+/* Returns whether a group of the unit must complete another switchover before it can move to `to` (rule
+ * 16). */
 static bool under_way(const struct cluster *c, uint64_t unit, uint8_t to)
 {
         for (; unit; unit &= unit - 1) {
@@ -514,8 +535,9 @@ static bool under_way(const struct cluster *c, uint64_t unit, uint8_t to)
         return false;
 }
 
-/* Whether the unit may go where it belongs now. Nothing is given to a node before those have left that it may
- * not be beside; and who has no need to go waits until all of it can. */
+/* Returns whether the unit may move to its target now. The groups that it must not share the node with, or
+ * whose capacity it needs, must have left first. A unit that does not have to leave its node waits until all
+ * of its groups can move. */
 static bool may_go(const struct cluster *c, const struct placement_query *q, uint64_t unit,
                    const struct placement *p)
 {
@@ -539,7 +561,7 @@ static void place_group(struct cluster *c, const struct placement_query *q, uint
                 to = NODE_NONE;
         }
         if (p->why == PLACEMENT_WAITS && (idle || released))
-                to = NODE_NONE; /* it has no better right there than elsewhere */
+                to = NODE_NONE; /* The last owner has no priority over other nodes. */
         if (idle) {
                 if (to != NODE_NONE && !wait_for_preferred(c, q, p))
                         give(c, g, to, p->why);
@@ -549,7 +571,9 @@ static void place_group(struct cluster *c, const struct placement_query *q, uint
         } else if (to != a->owner) {
                 move(c, g, to, p->why);
         } else if (released && !copies_pause(c, g, a)) {
-                give(c, g, to, p->why); /* it let go (its lease ran out, it rebooted): a new tenure */
+                /* The owner has released the group, for example after its lease expired or after a reboot.
+                 * Issue a new epoch. */
+                give(c, g, to, p->why);
         }
 }
 
@@ -557,12 +581,12 @@ void govern_place(struct cluster *c, uint8_t g, uint8_t to, enum placement_reaso
 {
         struct placement p = {.to = to, .why = why, .lead = g, .unit = 1ULL << g};
 
-        assert(c->settings->group[g].node_count ==
-               0); /* who is preferred is looked up by others' list alone */
+        /* Only a group without a node list can be placed without a placement query. */
+        assert(c->settings->group[g].node_count == 0);
         place_group(c, NULL, g, &p, true);
 }
 
-/* What goes together goes at once, or waits together. */
+/* Places the groups of a unit, which either all move or all wait. */
 static void place_unit(struct cluster *c, const struct placement_query *q, uint64_t unit,
                        const struct placement *p)
 {
@@ -584,7 +608,7 @@ const struct assignment *govern_known(struct cluster *c, uint8_t g)
                 return a;
         if (c->settings->group[g].initial == CLUSTER_INITIAL_MAINTENANCE &&
             !govern_require_level(c, FEATURE_MAINTENANCE))
-                return NULL; /* an earlier release would start it */
+                return NULL; /* An older release would start the group. */
         if (make_room(c))
                 return edit_group(c, g);
         note(c, NOTE_GROUP_BLOCKED, CODE_STATE_FULL, c->settings->group[g].name,
@@ -617,8 +641,9 @@ static bool may_govern(const struct cluster *c)
         return leads_with_lease(c) && version_equal(c->committed.version, c->state.document.version);
 }
 
-/* A new leader's document is withheld from a node that it would make let go (speak.c), so it may never be
- * committed before it is mended. */
+/* Applies rule 25 to a version that is not committed yet. A new leader withholds its version from a node that
+ * would wrongly stop a group because of it (speak.c), so the version might never be committed unless it is
+ * corrected first. */
 static void heal_before_commit(struct cluster *c)
 {
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
@@ -642,12 +667,13 @@ void govern(struct cluster *c)
         fencing_doubt(c);
         fencing_settle(c);
         copies_govern(c);
-        /* the silent may have taken, by a weak vote of their own, even what our document gives to us */
+        /* A silent node, with a weak vote of its own, may have taken over even the groups that this node's
+         * replicated state assigns to this node. */
         if (c->alone_elected && instant_before(c->now, c->take_after))
                 return;
         if (!c->state.document.maintenance)
                 govern_groups(c);
-        locks_govern(c); /* in maintenance, too: programs go on */
+        locks_govern(c); /* Locks are also granted during maintenance, because programs keep running. */
         if (!c->edited)
                 on_failure_resign(c);
 }

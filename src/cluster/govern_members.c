@@ -1,9 +1,9 @@
-/* The leader's decisions about members: what all understand, who is there since when, and what an operator wanted for a
- * while only. */
+/* The leader's decisions about members: the feature level, each node's boot counter and watchdog, and the
+ * expiry of timed standby and maintenance. */
 #include "cluster/brain.h"
 
-/* Of what all know, as much as is used: whoever has neither copies nor locks can go back to the release that does
- * not know of them. */
+/* Returns the feature level that the cluster needs, up to the level `known` that all members support. A
+ * cluster that does not use a feature can thus still be downgraded to a release that lacks it. */
 static uint8_t used_level(const struct cluster *c, uint8_t known)
 {
         bool copies = false;
@@ -20,7 +20,8 @@ static uint8_t used_level(const struct cluster *c, uint8_t known)
         return known >= FEATURE_COPIES && copies ? FEATURE_COPIES : 1;
 }
 
-/* Rule 27: raised once every member is there and understands it, so that nobody is left behind. 0: a member is missing. */
+/* Returns the highest feature level that all voters support, or 0 if a voter is missing. The level is raised
+ * only when all voters are online, so that no node is left behind (rule 27). */
 static uint8_t common_level(const struct cluster *c)
 {
         uint8_t level = feature_level(c);
@@ -53,8 +54,9 @@ bool govern_require_level(struct cluster *c, uint8_t level)
         return c->state.document.feature_level >= level;
 }
 
-/* What is left of a span that counts down stands in the document, so that the next leader goes on from there:
- * it is written anew when an eighth of it has passed. */
+/* Returns whether the remaining time of a timed standby or maintenance must be written again. That time is
+ * kept in the replicated state, so that the next leader continues from it, and is updated whenever an eighth
+ * of it has passed. */
 static bool passed_an_eighth(const struct cluster *c, span left, instant since, span *ret_passed)
 {
         *ret_passed = span_between(since, c->now);
@@ -80,7 +82,7 @@ static void count_down(struct cluster *c)
         }
 }
 
-/* Counts down the maintenance of the group or node `name`, and ends it when its time is over. */
+/* Counts down the maintenance of the group or node `name`, and ends it when its time has expired. */
 static void expire_maintenance(struct cluster *c, struct maintenance *m, instant *since, const char *name)
 {
         span passed;
@@ -167,7 +169,7 @@ void govern_members(struct cluster *c)
                 const struct member *m = &c->state.document.member[i];
                 if (peer_present(c, i) && boot_of(c, i) > m->boot) {
                         document_edit(c)->member[i].boot = boot_of(c, i);
-                        document_edit(c)->member[i].fenced = 0; /* it is back */
+                        document_edit(c)->member[i].fenced = 0; /* The node has restarted. */
                 }
                 record_watchdog(c, i);
                 if (!m->standby || m->standby_left.us == 0 ||

@@ -1,8 +1,9 @@
-/* What comes in: who is speaking, does it prove that it hears us, what does it say of itself.
+/* Processes incoming messages, and tracks which peers and links are up.
  *
- * A message counts only with proof: its echo names our core's incarnation and a message of ours sent less
- * than `dead` ago. So replays, one-way links and packets of before our start are seen for what they are;
- * without proof a message does no more than make us answer, so that the peer can prove itself. */
+ * The content of a message counts only if the message is proven. A message is proven if its echo names this
+ * haven-core's incarnation, and a message that this node sent less than `dead` ago. This exposes replayed
+ * messages, one-way links and packets from before this haven-core started. A message without proof shows only
+ * that the peer is not silent, and triggers a reply that lets the peer prove its next message. */
 #include "base/duration.h"
 #include "cluster/brain.h"
 
@@ -32,7 +33,8 @@ static bool proves(const struct cluster *c, const struct peer *p, const struct m
         return s && span_between(s->at, c->now).us < c->timing.dead.us;
 }
 
-/* Another core or another boot speaks: all that the former one said and was owed is void. */
+/* Handles a restart of the peer's haven-core or supervisor. The sequence numbers, votes and pending replies
+ * of the previous incarnation no longer apply. After a restart of the supervisor, neither do its reports. */
 static void meet_incarnation(struct cluster *c, uint8_t from, struct incarnation incarnation)
 {
         struct peer *p = &c->peer[from];
@@ -54,12 +56,13 @@ static void meet_incarnation(struct cluster *c, uint8_t from, struct incarnation
                 p->is = (struct peer_facts){0};
                 for (uint8_t g = 0; g < c->settings->group_count; g++)
                         c->facts[g][from] = (struct group_facts){0};
-                /* that its links were silent while it was off is no news */
+                /* Do not report the links as late for the time in which the node was down. */
                 memset(p->link, 0, sizeof(p->link));
         }
 }
 
-/* After two held it, neighbours may have learnt either: whoever keeps it says so again. */
+/* Announces the group's addresses again if this node runs the group. After two nodes have held an address,
+ * other hosts may have cached the MAC address of either one. */
 static void announce(struct cluster *c, uint8_t group)
 {
         if (c->tenure[group].hold == HOLD_STARTED && !c->settings->group[group].everywhere)
@@ -91,7 +94,7 @@ static void read_facts(struct cluster *c, struct peer *p, const struct message *
 
 static void read_group_facts(struct cluster *c, const struct message *m)
 {
-        lock_heard(c, m->lock); /* before what the sender holds of it */
+        lock_heard(c, m->lock); /* Add the lock first, so that the sender's report about it is not skipped. */
         for (uint8_t g = 0; g < c->settings->group_count; g++)
                 c->facts[g][m->from].knows = c->facts[g][m->from].unable = false;
         for (uint8_t i = 0; i < m->hold_count; i++) {
@@ -137,7 +140,8 @@ static void hear_proven(struct cluster *c, uint8_t from, const struct message *m
         read_group_facts(c, m);
         for (uint8_t i = 0; i < c->settings->link_count; i++)
                 p->link[i].they_hear = m->hears & 1U << i;
-        if (m->members != members(c)) { /* of another membership nothing counts (rule 26) */
+        /* Votes, commands and leases from another membership do not count (rule 26). */
+        if (m->members != members(c)) {
                 if (c->state.document.version.n == 0 && m->has_document)
                         membership_join(c, &m->document, from);
                 return;
@@ -151,13 +155,14 @@ static void hear_proven(struct cluster *c, uint8_t from, const struct message *m
         else if (m->has_document && !m->invalid_voter && !m->leads &&
                  version_compare(m->document.version, c->state.document.version) > 0 &&
                  c->role != ROLE_LEADER)
-                document_adopt(c, &m->document,
-                               from); /* a voter hands over what a candidate lacks (rule 7) */
+                /* A voter passes its newer replicated state on to a candidate (rule 7). */
+                document_adopt(c, &m->document, from);
         if (c->role == ROLE_LEADER)
                 leader_heard(c, from, m);
 }
 
-/* Over a way that takes longer than `dead` nothing is proven: nodes would answer each other's answers for ever. */
+/* Returns whether a message to the peer was sent just now. If the round trip takes longer than `dead`, no
+ * message is ever proven, and without this limit the nodes would answer each other's replies forever. */
 static bool has_just_spoken(const struct cluster *c, const struct peer *p)
 {
         const struct sent *s = sent_find(p, p->next_seq - 1);
@@ -174,12 +179,13 @@ void hear_message(struct cluster *c, const struct message *m, uint8_t link)
         struct peer *p = &c->peer[from];
         int order = incarnation_compare(m->incarnation, p->incarnation);
         if (order < 0 || (order == 0 && m->seq <= p->heard_seq))
-                return; /* of a dead boot or core (rule 13), or older than what we know */
+                return; /* The message is from an earlier incarnation (rule 13), or is outdated. */
         if (order > 0)
                 meet_incarnation(c, from, m->incarnation);
         p->heard_seq = m->seq;
         pacing_heard(c, m, link);
-        p->heard_at_all = p->silent_from = c->now; /* it lives, whether it hears us or not */
+        /* The peer is running, even if it receives nothing from this node. */
+        p->heard_at_all = p->silent_from = c->now;
         c->promise.heard |= 1ULL << from;
         link_heard(c, from, link);
         if (proves(c, p, m))
@@ -199,7 +205,7 @@ static void notice_up(struct cluster *c, uint8_t node)
         p->up_since = c->now;
         for (uint8_t g = 0; g < c->settings->group_count; g++)
                 announce(c, g);
-        p->speak = true; /* to it alone: nothing of what the others hear from us has changed */
+        p->speak = true; /* Notify only this peer, because nothing has changed for the others. */
         bool was_up = c->known & 1ULL << node && span_between(c->started, c->now).us < c->timing.dead.us;
         note(c, was_up ? NOTE_TRACE : NOTE_NODE_UP, CODE_NODE_ONLINE, node_name(c, node),
              "online: heartbeats pass in both directions%s",
@@ -239,7 +245,8 @@ static void notice_down(struct cluster *c, uint8_t node)
                      duration_readable(span_between(p->heard, c->now), silent));
 }
 
-/* A reload of all nodes takes a while: what differs meanwhile is no news. */
+/* Logs that the peer's configuration differs or matches again, once this has lasted for CONFIG_PATIENCE.
+ * Reloading all nodes takes a while, and differences are normal during that time. */
 static void watch_config(struct cluster *c, uint8_t node)
 {
         struct peer *p = &c->peer[node];

@@ -13,7 +13,7 @@ static bool runs(const struct cluster *c, uint8_t g, uint8_t node)
         return peer_present(c, node) && (state == HOLD_STARTING || state == HOLD_STARTED);
 }
 
-/* 0 for a healthy node, 1 for a degraded one, and 2 for a node that cannot run the group. */
+/* Returns 0 for a healthy node, 1 for a degraded one, and 2 for a node that cannot run the group. */
 static int rank(const struct cluster *c, uint8_t g, uint8_t node)
 {
         enum place p = fitness(c, g, node);
@@ -21,7 +21,8 @@ static int rank(const struct cluster *c, uint8_t g, uint8_t node)
         return p == PLACE_FIT ? 0 : p == PLACE_UNFIT ? 1 : 2;
 }
 
-/* Of two nodes that have started at the same time, the later one in the list stops again. */
+/* Returns whether this node keeps its instance. If two nodes have started one at the same time, the later
+ * node in the list stops it again. */
 static bool keeps_instance(const struct cluster *c, uint8_t g)
 {
         const struct cluster_group *group = &c->settings->group[g];
@@ -32,7 +33,8 @@ static bool keeps_instance(const struct cluster *c, uint8_t g)
         return before < group->instances;
 }
 
-/* An instance that is still stopping counts, so that a planned change never exceeds the limit. */
+/* Returns whether this node starts an instance. An instance that is still stopping counts, so that a planned
+ * change never exceeds the limit. */
 static bool gets_instance(const struct cluster *c, uint8_t g)
 {
         const struct cluster_group *group = &c->settings->group[g];

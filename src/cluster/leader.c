@@ -1,5 +1,7 @@
-/* Leading: a lease from the answers of a quorum, leases granted from it, versions committed by it; and
- * following, the other half of the same conversation (rules.md rules 3, 4, 9, 10). */
+/* The exchange between the leader and its followers (docs/rules.md, rules 3, 4, 9 and 10). The leader obtains
+ * its lease from the acknowledgments of a quorum, grants leases within that lease, and commits the versions
+ * that a quorum has stored. A follower acknowledges the leader's messages, and accepts its leases and its
+ * replicated state. */
 #include "cluster/brain.h"
 
 #include <assert.h>
@@ -19,35 +21,39 @@ static void committed(struct cluster *c)
         save(c);
 }
 
-/* --- following --- */
+/* --- The follower --- */
 
+/* Restores the vote of a node that has lost its state, if the leader allows it (rule 6). */
 static void readmit(struct cluster *c, uint8_t from, const struct message *m)
 {
         const struct sent *heard = sent_find(&c->peer[from], m->echo.seq);
 
-        /* the document says how long its promises may have lasted; without it that is not known. What the
-         * leader says counts from when that was over: its lease of before may rest on what we have forgotten
-         */
+        /* This node must first wait until everything that it may have promised has expired. Only the
+         * replicated state says how long that takes. The leader's permission counts only in reply to a
+         * message that was sent after the wait, because an earlier lease of the leader may depend on promises
+         * that this node has forgotten. */
         if (c->valid || !m->readmits || c->state.document.version.n == 0 || !heard ||
             instant_before(heard->at, instant_add(c->started, c->timing.wait)))
                 return;
         c->valid = true;
         c->state.term = m->term;
-        c->state.voted_for = from; /* whatever it voted in this term before, it votes no other way now */
+        /* Whatever this node voted in this term before, it casts no further vote. */
+        c->state.voted_for = from;
         note(c, NOTE_MEMBER, CODE_NODE_READMITTED, node_name(c, c->settings->self),
              "this node can vote again: its right to vote was restored in election term %u by the cluster leader %s",
              m->term, node_name(c, from));
         save(c);
 }
 
-/* Returns whether our lease outlasts the next beat. */
+/* Extends this node's lease by a grant from the leader. Returns whether the grant was accepted and the lease
+ * lasts beyond the next heartbeat. */
 static bool take_grant(struct cluster *c, struct peer *leader, const struct grant *g)
 {
         const struct sent *s = sent_find(leader, g->seq);
 
         if (!g->present || !s || !c->valid || unnamed_runs(c) || !self_arranged(c, &c->state.document))
                 return false;
-        /* a lease under a document that we do not have yet may be about a group that we have lost */
+        /* A version that this node does not have yet may have taken a group away from it (rule 10). */
         if (version_compare(c->state.document.version, g->version) < 0)
                 return false;
         c->promise.lease_end =
@@ -60,13 +66,15 @@ static void answer(struct cluster *c, struct peer *leader, const struct message 
         if (!c->valid)
                 return;
         c->promise.last_answer = c->now;
-        /* our lease may be that of the core before us: the next beat is too late for it */
+        /* Acknowledge a new leader at once. This node's lease may date from the previous haven-core, and
+         * could expire before the next heartbeat. */
         if (m->wants_answer || first)
                 leader->owes_answer = leader->speak = true;
 }
 
-/* Two leaders of one term exist only after a split under a weak arbiter; the order of versions decides (rule
- * 25). */
+/* Returns whether this node accepts `from` as the leader of the current term. A term has two leaders only
+ * after a network partition with a weak arbiter. The higher node index then wins, as in the order of versions
+ * (rule 25). */
 static bool accept_leader(struct cluster *c, uint8_t from)
 {
         if (c->role == ROLE_LEADER) {
@@ -103,15 +111,17 @@ void follower_heard_leader(struct cluster *c, uint8_t from, const struct message
         if (m->committed.n != 0 && version_equal(m->committed, c->state.document.version) &&
             !version_equal(c->committed.version, m->committed))
                 committed(c);
-        /* one of this term has all that was committed before */
+        /* A version from the leader's own term includes everything that was committed earlier. */
         c->abreast = c->state.document.version.term == m->term &&
                      version_compare(m->committed, c->state.document.version) <= 0;
-        if (take_grant(c, leader, &m->grant) && !m->wants_answer) /* what comes with a beat answers nothing */
+        /* A grant that comes with a heartbeat is not the reply to this node's last acknowledgment. */
+        if (take_grant(c, leader, &m->grant) && !m->wants_answer)
                 speak_answered(c, leader, sent_find(leader, m->grant.seq));
         answer(c, leader, m, first);
 }
 
-/* Rule 27: what we must obey and do not understand we do not follow. Without it no grant counts here. */
+/* Returns whether this release supports the feature level of `d` (rule 27). If not, the node does not adopt
+ * the version, and therefore accepts no further leases. */
 static bool understood(struct cluster *c, const struct document *d, uint8_t from)
 {
         if (d->feature_level <= feature_level(c))
@@ -124,7 +134,8 @@ static bool understood(struct cluster *c, const struct document *d, uint8_t from
         return false;
 }
 
-/* Of this cluster: founded by the same; or, before we have any, by our file, or one that has taken us in. */
+/* Returns whether `d` belongs to this cluster, that is, has the same founding nodes. A node that has no
+ * replicated state yet accepts one that matches its configuration file or that lists this node. */
 static bool is_ours(const struct cluster *c, const struct document *d)
 {
         if (c->state.document.version.n)
@@ -132,6 +143,8 @@ static bool is_ours(const struct cluster *c, const struct document *d)
         return d->members == c->settings->members || names_us(c, d);
 }
 
+/* Replaces this node's replicated state with the newer version `d`, unless `d` belongs to another cluster or
+ * needs a newer release. `from` is the sender, or NODE_NONE for the arbiter. */
 void document_adopt(struct cluster *c, const struct document *d, uint8_t from)
 {
         if (!is_ours(c, d) || !understood(c, d, from))
@@ -153,11 +166,14 @@ void document_adopt(struct cluster *c, const struct document *d, uint8_t from)
         save(c);
 }
 
-/* --- leading --- */
+/* --- The leader --- */
 
-/* Rule 1, for what we were elected with. A taking that we do not know to be committed may be of a leader that
- * had been overtaken by another, which renewed what it took: it waits as long as one of ours would, or for
- * the word of those from whom it was taken. */
+/* Returns whether the replicated state records a failover from a node that has not confirmed its stop (rule
+ * 1).
+ *
+ * If such a failover is not known to be committed, it may come from a leader that had already been replaced,
+ * and whose successor renewed the old owner's lease. Its commit must therefore wait as long as a failover by
+ * this leader would, or until the old owner reports that it has stopped the group. */
 static bool inherits_a_taking(const struct cluster *c)
 {
         const struct document *d = &c->state.document;
@@ -193,7 +209,7 @@ void leader_begin(struct cluster *c)
                 fencing_distrust(c);
         if (!c->abreast)
                 copies_doubt(c);
-        c->abreast = true; /* the document says now what we do not know */
+        c->abreast = true; /* The replicated state records any remaining uncertainty (K3). */
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
                 c->peer[i].answered = INSTANT_LONG_AGO;
                 c->peer[i].owed_grant = false;
@@ -202,7 +218,7 @@ void leader_begin(struct cluster *c)
                 c->peer[i].beat_due = c->now;
                 c->standby_since[i] = c->now;
                 c->node_maintenance_since[i] = c->now;
-                c->peer[i].fencing.off_at = c->now; /* at the latest, if it is off */
+                c->peer[i].fencing.off_at = c->now; /* If the node is off, it was off by this time. */
         }
         for (uint8_t g = 0; g < c->settings->group_count; g++)
                 c->care[g] = (struct care){.refused_node = NODE_NONE};
@@ -218,14 +234,15 @@ void leader_heard(struct cluster *c, uint8_t from, const struct message *m)
         const struct sent *s = m->answer.present ? sent_find(p, m->answer.seq) : NULL;
 
         if (peer_counts(c, from) && version_compare(p->is.newest, c->state.document.version) > 0) {
-                /* both led a part of a split, in one term: the newer document's holder must lead, for ours
-                 * cannot be given to it */
+                /* Both nodes were leaders of the same term during a network partition. The node with the
+                 * newer replicated state must lead, because it would not adopt this node's older one. */
                 note(c, NOTE_SPLIT, CODE_SPLIT_HEALED, node_name(c, from),
                      "reconnected after a network partition and has a newer cluster state, so this node steps down as cluster leader");
                 step_down(c, "another node has a newer cluster state");
                 return;
         }
-        /* rule 4: of this term, to something sent as leader of this term, from a voter that counts */
+        /* Rule 4: the acknowledgment must be for this term, for a message sent as the leader of this term,
+         * and from a valid voter. */
         if (!s || m->answer.term != c->state.term || s->led_term != c->state.term || !peer_counts(c, from))
                 return;
         if (instant_before(p->answered, s->at)) {
@@ -235,8 +252,10 @@ void leader_heard(struct cluster *c, uint8_t from, const struct message *m)
         p->owed_grant |= m->wants_grant;
 }
 
-/* Who answers first, of many, waits until a quorum has: our lease is that of the beat before until then. Where leases do
- * not outlast two beats, such a grant would end before the next. */
+/* Schedules the grants for the followers that have acknowledged a heartbeat. Until a quorum has acknowledged
+ * it, the leader's lease is still that of the previous heartbeat. If leases are shorter than two heartbeat
+ * intervals, a grant from that lease would expire before the next heartbeat, so the first followers wait for
+ * the quorum. */
 static void pay_grants(struct cluster *c)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
@@ -263,9 +282,9 @@ void leader_by_new_voters(struct cluster *c)
 static void renew_lease(struct cluster *c)
 {
         c->lead_lease_end = instant_max(c->lead_lease_end, quorum_supports_until(c, true));
-        /* What we hold ourselves, as what others hold by our grants, is over within L once we say and hear
-         * nothing any more, however long an arbiter's promise lasts: so long vouches a node that voted for
-         * us, and we when we vote for another. */
+        /* The leader's own permission to run groups, like each grant, must end within the normal lease
+         * duration (L) after it stops communicating, even if a slow arbiter supports it for longer. The vote
+         * of a node, including this node's later vote for a successor, allows only for L (rule 22). */
         if (!unnamed_runs(c))
                 c->promise.lease_end =
                         instant_max(c->promise.lease_end,
@@ -284,7 +303,7 @@ static void renew_lease(struct cluster *c)
                      c->state.term);
                 c->quorum_told = false;
         }
-        /* an arbiter that answers, if slowly, is waited for */
+        /* A slow arbiter that is still responding gets its longer timeout. */
         span patience = c->arbiter.silent_told ? c->timing.dead : arbiter_dead(c);
         if (span_between(c->lease_missed_since, c->now).us > patience.us)
                 step_down(
@@ -307,7 +326,7 @@ static void count_commit(struct cluster *c)
                     c->peer[i].is.term == c->state.term && version_equal(c->peer[i].is.newest, v))
                         votes |= 1ULL << i;
         if (votes_suffice(c, votes, version_equal(c->arbiter.stored, v))) {
-                /* the others have it too now, if they had not */
+                /* A real quorum has stored the version, so it no longer depends on a weak arbiter. */
                 c->alone = (struct version){0};
                 if (!done)
                         committed(c);
@@ -338,7 +357,7 @@ instant leases_over(const struct cluster *c, uint8_t node)
         const struct peer *p = &c->peer[node];
         instant over = instant_max(c->take_after, instant_add(p->granted_until, drifted(c->timing.margin)));
 
-        /* by a weak vote of its own it may have led until we last heard it */
+        /* The node may have been a leader, with a weak vote of its own, until it was last heard. */
         if (arbiter_kind(c) == CLUSTER_ARBITER_WEAK && p->heard.us && !p->is.left)
                 over = instant_max(over, instant_add(p->silent_from, c->timing.wait));
         return over;

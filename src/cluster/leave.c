@@ -1,4 +1,5 @@
-/* Leaving in order: groups move first, then the lead is given up, then the last words. */
+/* Clean shutdown of a node. The node first hands over its groups, then resigns if it is the leader, and
+ * finally tells its peers that it has left. */
 #include "cluster/brain.h"
 
 static bool holds_nothing(const struct cluster *c)
@@ -14,7 +15,9 @@ static bool owns_nothing(const struct cluster *c)
         if (c->state.document.member[c->settings->self].detached)
                 return c->promise.detached; /* a mark that is left behind would prevent the failover */
         if (c->state.document.maintenance)
-                return true; /* what is ours on paper stays so: nobody takes it now */
+                /* In maintenance mode, the groups stay assigned to this node, because no other node takes
+                 * them over. */
+                return true;
         for (uint8_t g = 0; g < c->state.document.group_count; g++) {
                 const struct assignment *a = &c->state.document.group[g];
                 int index = group_index(c, a->group);
@@ -48,7 +51,8 @@ void leave_settle(struct cluster *c)
                 c->resigned_at = c->now;
                 return;
         }
-        /* the vote of the one who leaves helps to elect the next: wait for that, but not for ever */
+        /* This node's vote may be needed to elect the next leader. Wait for that election, but only for a
+         * limited time. */
         if (c->role != ROLE_LEADER && somebody_stays(c)) {
                 bool waited = c->resigned_at.us
                                       ? instant_reached(c->now, instant_add(c->resigned_at, c->timing.dead))

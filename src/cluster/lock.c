@@ -1,24 +1,27 @@
-/* Locks: groups that no file names. A program asks for one by a name, on whichever node it runs. That node says
- * so until the leader has written the lock into the document, and from then on it is a group like others: its
- * epochs, its entry in the ledger, its release and its debts are those of groups (docs/rules.md, rule 36). What
- * differs is where it goes: to a node that asks for it, each in its turn.
+/* Cluster-wide locks, implemented as groups that are in no configuration file (docs/rules.md, rule 36).
  *
- * Locks stand in our settings, behind the groups of the file, for as long as anybody has to do with them. */
+ * A program on any node requests a lock by name. Its node repeats the name in its messages until the leader
+ * has added the lock to the replicated state. From then on, the lock has epochs, an entry in shared memory,
+ * releases and debts like any other group. Only its placement differs: it goes to the requesting nodes in
+ * turn.
+ *
+ * A lock is appended to the groups in this node's settings for as long as it is recorded, held or requested.
+ * For a lock, `unfit` means that no program on the node requests it. */
 #include "cluster/brain.h"
 
 #include "base/text.h"
 
 #include <string.h>
 
-#define IDLE_FOR span_s(1) /* whoever takes it again within this saves everybody a version */
+#define IDLE_FOR span_s(1) /* an unused lock is kept this long, so that reuse needs fewer new versions */
 
-/* Whether every member knows of locks: before, there are none. */
+/* Returns whether all members support locks. Until then, no lock is granted. */
 static bool locks_in_force(const struct cluster *c)
 {
         return c->state.document.feature_level >= FEATURE_LOCKS;
 }
 
-/* Whether a program there wants it, or has it. */
+/* Returns whether a program on the node requests or holds the lock. */
 static bool asks(const struct cluster *c, uint8_t node, uint8_t g)
 {
         if (is_self(c, node))
@@ -34,11 +37,11 @@ static bool anybody_asks(const struct cluster *c, uint8_t g)
         return false;
 }
 
-/* --- which locks there are --- */
+/* --- The list of locks --- */
 
-/* What a havend before this one gave to a program, the program believes in for as long as a lease lasts. That is
- * within `dead`, also while these change. Every core waits for that: one that follows another does not know how long
- * ago it was. */
+/* Returns whether a program might still rely on a lock that an earlier havend granted. The program does so
+ * until its lease ends, which is within `dead` even while the timing changes. Every haven-core waits for this
+ * long, because a restarted one does not know how long ago the earlier havend ended. */
 static bool former_lasts(const struct cluster *c)
 {
         return instant_before(c->now, instant_add(c->started, c->timing.wait));
@@ -53,7 +56,8 @@ static bool has_room(const struct cluster *c)
         return locks < CLUSTER_LOCKS_MAX && c->settings->group_count < CLUSTER_GROUPS_MAX;
 }
 
-/* Its index, or -1: there is no room, or another name has its number. */
+/* Finds or adds the lock, and returns its index. Returns -1 if there is no room, or if another name has the
+ * same ID. */
 static int add(struct cluster *c, const char *name)
 {
         int same = group_index(c, text_id(name));
@@ -74,8 +78,8 @@ static int add(struct cluster *c, const char *name)
         return g;
 }
 
-/* Rule 12 outlives the lock: what was sealed of any is sealed for all that come. An epoch that is given later is
- * higher than each of before. */
+/* Keeps rule 12 in effect after a lock has been removed: an epoch that was sealed for any lock is sealed for
+ * all future locks. This blocks nothing, because later epochs are higher than all earlier ones. */
 static void seal_for_all(struct cluster *c, struct epoch sealed)
 {
         if (epoch_compare(sealed, c->locks_sealed) > 0)
@@ -107,7 +111,7 @@ void locks_update(struct cluster *c)
                         (void)add(c, d->group[i].lock);
 }
 
-/* A new group that cannot be told from a lock would be taken for what that is. */
+/* Returns whether a group has this ID. A new group with the ID of a lock would be mistaken for that lock. */
 static bool has_id(const struct cluster_settings *s, uint32_t id)
 {
         for (uint8_t g = 0; g < s->group_count; g++)
@@ -138,7 +142,7 @@ bool lock_resume(struct cluster *c, const struct cluster_tenure *was)
         return false;
 }
 
-/* --- this node --- */
+/* --- This node --- */
 
 void lock_ask(struct cluster *c, const char *name, bool wanted)
 {
@@ -170,7 +174,7 @@ void lock_say(const struct cluster *c, struct message *m)
         for (uint8_t g = 0; g < c->settings->group_count; g++)
                 if (is_lock(c, g) && !c->tenure[g].unfit && !assigned(c, g)) {
                         text_copy(m->lock, sizeof(m->lock), c->settings->group[g].name);
-                        return; /* the next is said once this one is in the document */
+                        return; /* The next name is sent once this lock is in the replicated state. */
                 }
 }
 
@@ -180,7 +184,7 @@ void lock_heard(struct cluster *c, const char *name)
                 (void)add(c, name);
 }
 
-/* --- the leader --- */
+/* --- The leader --- */
 
 bool locks_wanted(const struct cluster *c)
 {
@@ -190,7 +194,8 @@ bool locks_wanted(const struct cluster *c)
         return false;
 }
 
-/* Who comes after the last owner, so that nobody waits for ever. */
+/* Returns the next requesting node after `last` in round-robin order, so that no node waits forever, or
+ * NODE_NONE. */
 static uint8_t next_owner(const struct cluster *c, uint8_t g, uint8_t last)
 {
         uint8_t count = c->settings->node_count;
@@ -203,7 +208,8 @@ static uint8_t next_owner(const struct cluster *c, uint8_t g, uint8_t last)
         return NODE_NONE;
 }
 
-/* Nobody has it or wants it: it leaves the document, and what is owed of it too. Time alone has freed it. */
+/* Removes a lock that no node holds or requests from the replicated state. Its debts are dropped too, because
+ * the expiry of a lease is enough to free a lock. */
 static void remove_idle(struct cluster *c, uint8_t g, const struct assignment *a)
 {
         instant *since = &c->care[g].idle_since;
@@ -225,7 +231,7 @@ static void govern_lock(struct cluster *c, uint8_t g)
                 return;
         bool free = a->owner == NODE_NONE || peer_released(c, a->owner, g, a->owner_boot, a->epoch);
         if (!free && peer_present(c, a->owner) && may_have_locks(c, a->owner))
-                return; /* until it says otherwise */
+                return; /* The owner keeps the lock until it releases it. */
         uint8_t next = next_owner(c, g, a->owner != NODE_NONE ? a->owner : c->care[g].ended_node);
         if (free && next == NODE_NONE) {
                 remove_idle(c, g, a);
@@ -242,6 +248,7 @@ void locks_govern(struct cluster *c)
                         govern_lock(c, g);
 }
 
+/* Revokes the lock from its holder, for `haven clear`. */
 enum order_error lock_take_away(struct cluster *c, uint8_t g)
 {
         struct assignment *a = document_group(&c->state.document, c->settings->group[g].id);
@@ -249,9 +256,9 @@ enum order_error lock_take_away(struct cluster *c, uint8_t g)
         if (!a || a->owner == NODE_NONE)
                 return ORDER_FREE;
         if (a->from != NODE_NONE)
-                return ORDER_DONE; /* it is being taken away */
+                return ORDER_DONE; /* The lock is already being revoked. */
         document_edit(c);
-        c->care[g].ended_node = a->owner; /* others come first */
+        c->care[g].ended_node = a->owner; /* Other nodes get the lock first. */
         a->from = a->owner;
         a->from_epoch = a->epoch;
         a->owner = NODE_NONE;
@@ -259,7 +266,7 @@ enum order_error lock_take_away(struct cluster *c, uint8_t g)
         return ORDER_DONE;
 }
 
-/* --- for people --- */
+/* --- Status --- */
 
 bool cluster_lock(const struct cluster *c, uint8_t group, struct cluster_lock *ret_lock)
 {

@@ -1,4 +1,5 @@
-/* Maintenance of one group, resource or node. */
+/* Maintenance of one group, resource or node (maintenance.h): its effect on groups, its commands and its
+ * status. */
 #include "cluster/maintenance.h"
 
 #include "base/text.h"
@@ -15,7 +16,8 @@ static bool is_on_a_node(const struct assignment *a)
         return a && (a->owner != NODE_NONE || a->from != NODE_NONE);
 }
 
-/* The source of a switchover counts until it has stopped the group, because the target may still decline. */
+/* Returns the group's node if that node is in maintenance, or NODE_NONE. The source of a switchover counts
+ * until it has stopped the group, because the target may still decline. */
 static uint8_t node_in_maintenance(const struct document *d, const struct assignment *a)
 {
         if (a->owner != NODE_NONE && member_is_unmanaged(&d->member[a->owner]))
@@ -87,7 +89,7 @@ bool maintenance_any(const struct document *d)
         return any;
 }
 
-/* --- this node --- */
+/* --- This node --- */
 
 bool is_suspended(const struct cluster *c, uint8_t g)
 {
@@ -106,7 +108,7 @@ bool maintenance_stops_now(const struct cluster *c, uint8_t g)
                (c->state.document.maintenance || (is_suspended(c, g) && !dependents_hold(c, g, true)));
 }
 
-/* A node without a valid state cannot know that it has never run the group. */
+/* A node without a valid state file cannot know that it has never run the group, so it always cleans up. */
 struct tenure tenure_unknown(const struct cluster *c, const struct cluster_group *group)
 {
         if (c->valid && maintenance_never_managed(group, &c->state.document))
@@ -114,7 +116,8 @@ struct tenure tenure_unknown(const struct cluster *c, const struct cluster_group
         return (struct tenure){.hold = HOLD_STOPPING, .unasked = true};
 }
 
-/* tenure_unknown() trusts the state file. The group must therefore not start here while that file says that it was never managed. */
+/* Tracks whether the state file still says that the group was never managed. tenure_unknown() trusts that
+ * file, so the group must not start here until the file has been updated. */
 void maintenance_track(struct cluster *c, uint8_t g)
 {
         struct tenure *t = &c->tenure[g];
@@ -125,7 +128,7 @@ void maintenance_track(struct cluster *c, uint8_t g)
                 t->unmanaged_on_disk = version_compare(c->saved_version, c->state.document.version) < 0;
 }
 
-/* --- commands --- */
+/* --- Commands --- */
 
 bool maintenance_is_unsupported(const struct cluster *c)
 {
@@ -181,7 +184,7 @@ enum order_error maintenance_order(struct cluster *c, const struct order *o)
         return node ? order_node(c, o) : order_group(c, o);
 }
 
-/* --- status --- */
+/* --- Status --- */
 
 static enum group_state report(struct state_reason *r, enum group_state state, enum code code,
                                const char *before, const char *node, const char *after)

@@ -1,8 +1,9 @@
-/* maintenance.h - which groups the cluster leaves alone because a group or a node is in maintenance.
+/* Determines which groups the cluster leaves alone because a group or a node is in maintenance.
  *
- * Such a group is called suspended: the leader does not start, stop or move it, not even when its node fails. It still needs its
- * node's lease, so no safety rule depends on maintenance. Maintenance of the whole cluster (document.maintenance) is separate.
- * The groups of a detached node are suspended too, and rule 39 does depend on that (detach.h). */
+ * Such a group is called suspended: the leader does not start, stop or move it, not even when its node fails.
+ * It still needs its node's lease, so no safety rule depends on maintenance. Maintenance of the whole cluster
+ * (document.maintenance) is separate. The groups of a detached node are suspended too, and rule 39 does
+ * depend on that (see detach.h). */
 #pragma once
 
 #include "cluster/cluster.h"
@@ -12,15 +13,16 @@ struct suspension {
         uint8_t index; /* of the group or node that is in maintenance */
 };
 
-/* A group is suspended if it is in maintenance, if its node is, or if it must run with a group that is suspended on a node. */
+/* Returns why group `g` is suspended, if it is. A group is suspended if it is in maintenance, if its node is,
+ * or if it must run with a group that is suspended on a node. */
 struct suspension maintenance_suspension(const struct cluster_settings *s, const struct document *d,
                                          uint8_t g);
-/* Bit i: group i is suspended. */
+/* Returns a mask in which bit i is set if group i is suspended. */
 uint64_t maintenance_suspended(const struct cluster_settings *s, const struct document *d);
-/* Whether the group has been in maintenance from the beginning (setting `initial-state`). Whatever runs of such a group was not
- * started by haven, so havend does not clean it up when it starts. */
+/* Returns whether the group has been in maintenance from the beginning (setting `initial-state`). haven did
+ * not start any running resources of such a group, so havend does not clean them up when it starts. */
 bool maintenance_never_managed(const struct cluster_group *group, const struct document *d);
 /* As document_add_group(), but a new entry gets the state that the setting `initial-state` names. */
 struct assignment *maintenance_add_group(struct document *d, const struct cluster_group *group);
-/* Whether any group, resource or node is in maintenance, or a node is detached. */
+/* Returns whether any group, resource or node is in maintenance, or a node is detached. */
 bool maintenance_any(const struct document *d);

@@ -1,11 +1,14 @@
-/* What the cluster is, as its document says it (rules.md rule 26). A configuration file only proposes:
- * when all nodes are there and all have the same file, the leader goes from what is in force to what that
- * says, in steps each of which is safe beside the one before, for some nodes have it a little earlier than
- * others.
+/* Changes of the voters and of the timing, which are part of the replicated state (docs/rules.md, rule
+ * 26).
  *
- * No lease may last longer than any node waits before it takes over (L <= D, with what timing.c takes off).
- * So when `dead` rises, first all wait longer, then leases become longer; when it falls, first leases become
- * shorter, then, when the last long one is over, all wait less. */
+ * A configuration file only proposes values. When the voters are online and have the same file, the leader
+ * changes the values in effect to the configured ones. It does so in steps, each of which is safe together
+ * with the previous one, because some nodes learn of a step earlier than others.
+ *
+ * No lease may last longer than any node waits before it takes over (L <= D, less the margins in timing.c).
+ * When `dead` increases, all nodes therefore first wait longer, and only then do leases become longer. When
+ * `dead` decreases, leases first become shorter, and the nodes shorten their wait only after the last long
+ * lease has expired. */
 #include "cluster/brain.h"
 
 #include "base/duration.h"
@@ -46,12 +49,13 @@ static bool has_it(const struct cluster *c, uint8_t node)
 {
         const struct peer_facts *is = &c->peer[node].is;
 
-        /* on disk too: else it may come back with the one before */
+        /* The version must also be on the node's disk, or the node could restart with the previous timing. */
         return peer_counts(c, node) && version_compare(is->committed, c->timing_version) >= 0 &&
                version_compare(is->newest, c->timing_version) >= 0;
 }
 
-/* Whether all have what we last decided; documents only get newer, so what was once known stays true. */
+/* Returns whether all voters have the last timing step. A node's version only gets newer, so a node that was
+ * once seen to have the step still counts. */
 static bool all_have_it(struct cluster *c)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++)
@@ -63,7 +67,8 @@ static bool all_have_it(struct cluster *c)
         return true;
 }
 
-/* What keeps the leader from acting on its file, of those who must agree; NULL: nothing. */
+/* Returns why one of `nodes` prevents the leader from applying its configuration, and that node in *ret_node.
+ * Returns NULL if none does. */
 static const char *objection(const struct cluster *c, uint64_t nodes, uint8_t *ret_node)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
@@ -91,7 +96,7 @@ static void tell(struct cluster *c, const struct document_timing *from, const st
              duration_exact(from->dead, before));
 }
 
-/* The next step towards the file's timing, or the cluster's choice; false: none is to be made now. */
+/* Computes the next step toward the configured or tuned timing. Returns false if no step may be taken now. */
 static bool next_step(struct cluster *c, const struct document_timing *now, const struct timing *file,
                       struct document_timing *ret_next)
 {
@@ -99,23 +104,25 @@ static bool next_step(struct cluster *c, const struct document_timing *now, cons
 
         *ret_next = *now;
         if (file->dead.us > now->dead.us) {
-                ret_next->dead = file->dead; /* waiting longer harms nobody */
+                ret_next->dead = file->dead; /* A longer wait is always safe. */
                 return true;
         }
         if (file->dead.us != now->lease_dead.us || file->heartbeat.us != now->heartbeat.us) {
                 ret_next->lease_dead = file->dead;
                 ret_next->heartbeat = file->heartbeat;
-                return common ||
-                       file->dead.us <= now->lease_dead.us; /* longer: all must wait for them by now */
+                /* Leases may become longer only when all voters use the longer timeout. */
+                return common || file->dead.us <= now->lease_dead.us;
         }
         if (file->dead.us == now->dead.us)
                 return false;
         ret_next->dead = file->dead;
-        /* shorter waiting: all give and take short leases, and the last long one is over */
+        /* The timeout may become shorter only when all voters use short leases, and the last long lease has
+         * expired. */
         return common && instant_reached(c->now, instant_add(c->timing_common, c->timing.wait));
 }
 
-/* Files are reloaded one after the other: only what lasts is worth telling. */
+/* Logs why a change is deferred, once this has lasted for TELL_AFTER. Nodes are reloaded one after another,
+ * so brief differences are normal. */
 static void tell_objection(struct cluster *c, const char *why, uint8_t node, const char *what)
 {
         if (c->timing_wanted.us == INSTANT_LONG_AGO.us) {
@@ -132,8 +139,8 @@ static void tell_objection(struct cluster *c, const char *why, uint8_t node, con
         c->timing_objector = node;
 }
 
-/* Where the cluster chooses. Heartbeats that come more often harm nobody, whoever is away; and a release that does not
- * repeat what is not answered waits for them. */
+/* Returns whether automatic tuning wants only a shorter heartbeat interval. That change is safe even while a
+ * voter is offline, and an older release that does not retransmit unanswered messages depends on it. */
 static bool only_more_often(const struct cluster *c, const struct timing *wanted)
 {
         const struct document_timing *now = &c->state.document.timing;
@@ -166,13 +173,13 @@ static void govern_timing(struct cluster *c)
         membership_apply(c);
         begin_step(c);
         bool last = next.dead.us == file->dead.us && next.lease_dead.us == file->dead.us;
-        if (!pacing_chooses(c)) /* else it was said why */
+        if (!pacing_chooses(c)) /* pacing_govern() logs a tuned change itself. */
                 tell(c, &now, &next,
                      last ? "the new heartbeat timing is in effect"
                           : "the heartbeat timing is changing to the configured values in several steps, and is now");
 }
 
-/* --- who is there --- */
+/* --- The voters --- */
 
 static uint64_t bit(uint8_t node)
 {
@@ -190,7 +197,7 @@ bool self_arranged(const struct cluster *c, const struct document *d)
 void membership_found(struct cluster *c)
 {
         struct document *d = &c->state.document;
-        struct voters v = voters_of(c); /* of no document yet: the file's */
+        struct voters v = voters_of(c); /* Without a replicated state, these are the configured nodes. */
 
         if (d->version.n == 0) {
                 d->members = c->settings->members;
@@ -225,8 +232,8 @@ void membership_join(struct cluster *c, const struct document *d, uint8_t from)
         document_adopt(c, d, from);
 }
 
-/* Who is to vote and does not, and is as far as everybody. That may be ourselves: who was elected while the
- * change was under way that took our vote leads on. */
+/* Returns those of the prospective voters (`nodes`) that are online and up to date. They may include this
+ * node, because a leader that was elected during the change that removed its vote remains the leader. */
 static uint64_t ready(const struct cluster *c, uint64_t nodes)
 {
         uint64_t found = 0;
@@ -241,7 +248,7 @@ static uint64_t ready(const struct cluster *c, uint64_t nodes)
         return found;
 }
 
-/* Whether the document has nothing on them any more, but what they owe. */
+/* Returns whether no group is assigned to any of `nodes`, or is moving away from them. Debts may remain. */
 static bool relieved(const struct cluster *c, uint64_t nodes)
 {
         const struct document *d = &c->state.document;
@@ -259,7 +266,8 @@ static void tell_voters(struct cluster *c, uint64_t nodes, enum code code, const
                 note(c, NOTE_MEMBER, code, node_name(c, (uint8_t)__builtin_ctzll(nodes)), "%s", what);
 }
 
-/* Both majorities have the change on disk: from now on those after it count alone. */
+/* Completes a change of the voters. Both majorities have stored the change, so from now on only the new
+ * voters count. */
 static void end_change(struct cluster *c)
 {
         struct document *d = document_edit(c);
@@ -273,8 +281,8 @@ static void end_change(struct cluster *c)
         leader_by_new_voters(c);
 }
 
-/* A weak arbiter has committed the change in the place of one that was heard just now: whether it knows of it
- * is seen in a moment. */
+/* Returns whether a former voter is online but does not have the change that a weak arbiter committed in its
+ * place. The leader then waits, because it will soon see whether that voter has learned of the change. */
 static bool change_is_unheard(const struct cluster *c)
 {
         for (uint8_t i = 0; c->alone.n != 0 && i < c->settings->node_count; i++)
@@ -284,7 +292,7 @@ static bool change_is_unheard(const struct cluster *c)
         return false;
 }
 
-/* False: nothing is to change. */
+/* Takes the next step in changing the voters. Returns false if the voters need no change. */
 static bool govern_voters(struct cluster *c)
 {
         uint64_t voters = c->state.document.voters, file = voters_named(c);
@@ -321,13 +329,13 @@ static bool govern_voters(struct cluster *c)
 
 void membership_govern(struct cluster *c)
 {
-        /* what they still differ in is told once: of who is there first */
+        /* The voters change before the timing, so only one deferred change is logged at a time. */
         if (!govern_voters(c) && !c->edited)
                 govern_timing(c);
 }
 
-/* All who follow learn of a new node at the same time: one after the other makes room for it, so that the
- * leader keeps its quorum. */
+/* Requests a restart of haven-core if the replicated state has new or renumbered nodes. All followers learn
+ * of a new node at the same time, so they restart one after another to preserve the leader's quorum. */
 void membership_settle(struct cluster *c)
 {
         if (arranged(c)) {

@@ -1,13 +1,14 @@
-/* Who can remember: a node that cannot write its state gives no vote and commits nothing (rule 33).
+/* Handles nodes that cannot write their state file. Such a node does not vote and does not count toward
+ * commits (rule 33).
  *
- * It goes on answering its leader, for that needs no memory: so leases last, and nothing that runs is
- * touched. Whoever leads without being able to write is relieved by one who can: it is led on until the other
- * has been elected, so that there is no moment without a leader, and none at all if nobody can be elected. */
+ * The node keeps acknowledging its leader, because that needs no disk write. Leases are therefore renewed,
+ * and running groups are not affected. A leader that cannot write is replaced by a node that can. It remains
+ * the leader until its successor has saved its own vote, and indefinitely if no successor can be elected. */
 #include "cluster/brain.h"
 
 #include <errno.h>
 
-#define RELIEVE_EVERY span_s(2) /* the arbiter may refuse, or the others */
+#define RELIEVE_EVERY span_s(2) /* interval between attempts, which the arbiter or other nodes may refuse */
 
 const char *disk_error_remedy(uint8_t error)
 {
@@ -55,7 +56,7 @@ void memory_saved(struct cluster *c, uint32_t serial)
         if (serial != c->save_serial)
                 c->todo->save = true;
         if ((int32_t)(serial - c->saved_serial) <= 0)
-                return; /* written again */
+                return; /* This state had already been saved. */
         c->saved_serial = serial;
         if (serial == c->writing.serial) {
                 c->saved_term = c->writing.term;
@@ -69,7 +70,7 @@ void memory_failed(struct cluster *c, uint8_t error)
 {
         c->changed |= c->memory.error != error;
         c->memory.error = error ? error : EIO;
-        if (term_is_unsaid(c)) { /* nobody has heard of it, and nobody shall */
+        if (term_is_unsaid(c)) { /* The new term was neither saved nor sent, so roll it back. */
                 c->state.term = c->saved_term;
                 c->state.voted_for = c->saved_vote;
         }
@@ -98,7 +99,9 @@ bool term_is_unsaid(const struct cluster *c)
         return c->memory.relieving && c->campaign == BALLOT_VOTE && c->saved_term != c->state.term;
 }
 
-/* What lasts for less than `dead` is not worth a word; and by then another leads. */
+/* Logs that a node cannot write its state, or can again, once this has lasted for `dead`. Shorter errors are
+ * not worth reporting, and by then a leader that cannot write has been replaced. A new error also schedules
+ * the attempt to replace such a leader. */
 static void tell(struct cluster *c, uint8_t node)
 {
         uint8_t error = disk_error(c, node);
@@ -110,7 +113,7 @@ static void tell(struct cluster *c, uint8_t node)
         }
         if (told->since.us == 0) {
                 told->since = c->now;
-                if (error) /* by rank, so that the first usually wins */
+                if (error) /* Stagger by node index, so that the first node usually wins. */
                         c->memory.relieve_due =
                                 instant_add(c->now, span_times(c->timing.stagger, c->settings->self));
         }

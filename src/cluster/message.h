@@ -1,9 +1,9 @@
-/* message.h - what nodes say to each other: one kind of message, the whole state of its sender, said again
- * and again. Nothing depends on one message arriving (rules.md rule 17); a newer one replaces all before
- * it.
+/* The message that nodes exchange. There is only one type, which carries the complete state of its sender and
+ * is sent repeatedly. Nothing depends on the arrival of one particular message (docs/rules.md, rule 17), and
+ * a newer message replaces all earlier ones.
  *
- * This is the decoded form; src/heartbeat puts it on the wire. Nodes are indices in the sorted membership,
- * the same everywhere, guarded by `members`. */
+ * This is the decoded form; src/heartbeat encodes and sends it. Nodes are identified by their indices, which
+ * are the same on all nodes whose `members` digests are equal. */
 #pragma once
 
 #include "base/instant.h"
@@ -15,74 +15,82 @@
 
 #define NODE_NONE 0xff
 
-/* Who is speaking: which boot of its supervisor, and which core under that supervisor. Both only grow. */
+/* Identifies one run of haven-core. `boot` counts the starts of the node's supervisor, and `core` counts the
+ * starts of haven-core under that supervisor. Later runs have higher values. */
 struct incarnation {
         uint64_t boot;
         uint32_t core;
 };
 
-/* Proof that the sender hears the receiver now: the newest message of the receiver that it has heard. */
+/* Names the newest message that the sender has received from the receiver. This proves that messages
+ * currently pass in both directions. */
 struct echo {
-        struct incarnation of; /* the receiver's, as heard */
+        struct incarnation of; /* the receiver's incarnation in that message */
         uint32_t seq;
 };
 
-/* A follower's answer to its leader (rule 4): promises bind to it, echoes never do. */
+/* A follower's acknowledgment to its leader (rule 4). Only acknowledgments support the leader's lease; echoes
+ * never do. */
 struct answer {
         bool present;
         uint32_t term;
-        uint32_t seq; /* of a message that the leader sent as leader of that term; its incarnation is the
-                         echo's */
+        /* The acknowledged message, which the leader sent as the leader of `term`. The echo names the
+         * leader's incarnation. */
+        uint32_t seq;
 };
 
-/* The leader's grant of a lease (rules 9, 10), counted by the receiver from when it sent message `seq`. */
+/* A lease that the leader grants (rules 9 and 10). The lease starts at the time at which the receiver sent
+ * its message `seq`. */
 struct grant {
         bool present;
         uint32_t seq;
         span length;
-        struct version version; /* of the document that it holds under */
+        struct version version; /* the receiver must have this version of the replicated state */
 };
 
 enum ballot_kind { BALLOT_NONE, BALLOT_PREVOTE, BALLOT_VOTE };
 
-/* A candidate's request, and a voter's reply to it. */
+/* A candidate's vote request, or a voter's reply to one. */
 struct ballot {
         enum ballot_kind kind;
         uint32_t term;
         bool reply;
         bool granted;
-        span age; /* in a granted reply: since the voter last answered a leader, led, or started (rule 1) */
+        /* In a granted vote: the time since the voter last acknowledged a leader, was the leader, or started
+         * (rule 1). */
+        span age;
 };
 
+/* The state of a group on one node. The order matters: code compares states with HOLD_STARTING. */
 enum hold_state {
-        HOLD_NONE,     /* holds nothing of it, and the epoch named is sealed (or none was ever held) */
-        HOLD_WARM,     /* the warm part runs for the epoch named */
-        HOLD_STARTING, /* from here on it may hold exclusive resources */
+        HOLD_NONE,     /* no part of the group runs */
+        HOLD_WARM,     /* only the warm part runs */
+        HOLD_STARTING, /* in this and all later states, exclusive resources may be running */
         HOLD_STARTED,
         HOLD_STOPPING,
-        HOLD_STUCK,  /* a stop failed: it may hold them for good */
-        HOLD_FAILED, /* started, but broken beyond mending in place */
+        HOLD_STUCK,  /* a stop has failed, so exclusive resources may keep running indefinitely */
+        HOLD_FAILED, /* the group had started, but has failed and cannot be recovered on this node */
 };
 
-/* What a node has of the data of a group that it may own: as its edge found it, by looking. */
+/* The state of a node's copy of a group's replicated data, as found by examining the data. */
 enum copy_state {
-        COPY_UNKNOWN, /* not looked yet: nothing is decided by it */
-        COPY_NONE,    /* no data, and never any that the node remembers */
-        COPY_FOUND,   /* data without our mark: a server from before haven, or a copy just made */
-        COPY_MARKED,  /* bears the mark of the set in which this node last saw itself */
-        COPY_STALE,   /* restored, replaced or gone: not what the node remembers, or somebody else's (K7) */
+        COPY_UNKNOWN, /* not examined yet, so no decision is based on it */
+        COPY_NONE,    /* no data, and no record that the node ever had any */
+        COPY_FOUND,   /* data without haven's marker: from before haven managed it, or a new copy */
+        COPY_MARKED,  /* the data has the marker of the node's last known synchronous set */
+        COPY_STALE,   /* restored, replaced, lost or foreign: it does not match the node's record (K7) */
         COPY_STATES
 };
 
-/* What a node says of its copy of a group's data; and its request, if it is the one that is written. */
+/* A node's report on its copy of a group's data and, from the primary's node, its request to the leader. */
 struct copy {
-        uint32_t group; /* text_id of its name */
+        uint32_t group; /* text_id() of the group's name */
         enum copy_state state;
-        uint64_t position; /* how far it is, for comparison and for people; 0: not known */
-        bool ended;        /* the epoch that is sealed ended with its engine: nobody is to blame */
-        /* The owner under `epoch` asks that `asked` be the set of those who are current. Said until it is
-         * committed, or another request with a higher serial has taken its place. */
-        uint64_t asked; /* 0: nothing */
+        uint64_t position; /* replication position, for comparison and display; 0: unknown */
+        bool ended;        /* the sealed epoch ended because the primary exited, so no failure is recorded */
+        /* The owner of `epoch` requests that `asked` become the synchronous set. It repeats the request until
+         * the set is committed, or until a request with a higher `serial` replaces it. */
+        uint64_t asked; /* 0: no request */
         uint32_t serial;
         struct epoch epoch;
 };
@@ -90,14 +98,14 @@ struct copy {
 /* A node's progress in a live migration (migration.c). */
 enum migration_phase {
         MIGRATION_NONE,
-        /* of the source */
+        /* Phases of the source. */
         MIGRATION_SENDING, /* the resource may reach the target at any time */
         MIGRATION_SENT,
         MIGRATION_FAILED,   /* the attempt is over, and the resource was still on the source afterwards */
         MIGRATION_CANCELED, /* no attempt was made, and none will be */
-        /* of the target */
+        /* Phases of the target. */
         MIGRATION_PREPARING,
-        MIGRATION_REFUSED, /* it could not run the resource */
+        MIGRATION_REFUSED, /* the target cannot run the resource */
         MIGRATION_EXPECTING,
         MIGRATION_RECEIVING,
         MIGRATION_RECEIVED, /* migrate_from has ended, successfully or not */
@@ -109,20 +117,22 @@ static inline bool migration_is_incoming(enum migration_phase phase)
         return phase >= MIGRATION_PREPARING;
 }
 
+/* A node's report on one group. */
 struct hold {
-        uint32_t group; /* text_id of its name */
+        uint32_t group; /* text_id() of the group's name */
         enum hold_state state;
-        struct epoch epoch;  /* of what is held; with HOLD_NONE: the highest epoch sealed here */
-        struct epoch sealed; /* the highest epoch sealed: never started again */
-        bool unfit;          /* others are better for it now; of a lock: nobody there asks for it */
-        bool refused;        /* the epoch `sealed` was not started: somebody else answers for its address */
-        bool start_failed; /* the epoch `sealed` ended because it did not start or broke: counts as a failure.
-                              With HOLD_STARTED: the group is restarting on that node (restart_with.c) */
+        struct epoch epoch;  /* the epoch that is held; with HOLD_NONE, see `sealed` instead */
+        struct epoch sealed; /* the highest sealed epoch, which is never started again */
+        bool unfit;   /* other nodes are preferred for the group; for a lock: no program there requests it */
+        bool refused; /* the epoch `sealed` did not start, because another host uses the group's address */
+        /* The epoch `sealed` ended because its start failed, which counts as a failure. With HOLD_STARTED,
+         * the flag instead means that the group is restarting on that node (restart_with.c). */
+        bool start_failed;
         enum migration_phase migration;
         struct epoch migration_epoch; /* as in struct migration; none with MIGRATION_NONE */
 };
 
-/* An operator's order on its way to the leader. */
+/* The types of operator commands, which a node forwards to the leader. */
 enum order_kind {
         ORDER_NONE,
         ORDER_MOVE,
@@ -133,10 +143,11 @@ enum order_kind {
         ORDER_ONLINE,
         ORDER_MAINTENANCE_ON,
         ORDER_MAINTENANCE_OFF,
-        ORDER_FENCE,       /* power that node off */
-        ORDER_CONFIRM_OFF, /* a person says that it is off */
-        ORDER_ACCEPT, /* what that node has is the group's data from now on, whatever is lost; not known below
-                         FEATURE_COPIES */
+        ORDER_FENCE,       /* fence the node */
+        ORDER_CONFIRM_OFF, /* an operator confirms that the node is off */
+        /* Make that node's data the group's data, and accept any loss. Releases below FEATURE_COPIES do not
+         * know this command. */
+        ORDER_ACCEPT,
         /* A release below FEATURE_MAINTENANCE rejects a message with one of these. */
         ORDER_GROUP_MAINTENANCE_ON,
         ORDER_GROUP_MAINTENANCE_OFF,
@@ -146,11 +157,11 @@ enum order_kind {
 
 struct order {
         enum order_kind kind;
-        uint32_t id;       /* counts up per core; 0: none */
-        uint32_t group;    /* text_id, 0: none */
+        uint32_t id;       /* increases with each command of a haven-core; 0: none */
+        uint32_t group;    /* text_id() of the name; 0: none */
         uint8_t node;      /* NODE_NONE: none */
-        span lasts;        /* 0: until revoked */
-        uint32_t resource; /* text_id, 0: none; only if order_is_scoped_maintenance() */
+        span lasts;        /* duration; 0: until an operator ends it */
+        uint32_t resource; /* text_id() of the name; 0: none; only if order_is_scoped_maintenance() */
 };
 
 static inline bool order_is_scoped_maintenance(enum order_kind kind)
@@ -159,67 +170,75 @@ static inline bool order_is_scoped_maintenance(enum order_kind kind)
 }
 
 struct order_result {
-        uint32_t id;  /* of the receiver's order that this answers; 0: none */
-        int8_t error; /* 0 done; else enum order_error in cluster.h */
+        uint32_t id;  /* ID of the receiver's command that this answers; 0: none */
+        int8_t error; /* enum order_error in cluster.h; 0: success */
 };
 
-/* How late things come at the sender (pace.h): said each second, and at once when it stood still. */
+/* The sender's report of the delays that it has measured (pace.h). It is sent once a second, and in the first
+ * message after a pause. */
 struct pace_word {
         bool present;
-        bool repeats; /* the sender asks again for what it misses, before the next beat. An earlier release does not */
-        span stood; /* so long it stood still before it said this; 0: it did not */
-        span ago;   /* in the place of `view.when` */
+        bool repeats; /* the sender retransmits unanswered messages; older releases do not */
+        span stood;   /* length of the sender's pause before this report; 0: none */
+        span ago;     /* time since the worst delay; sent instead of `view.when` */
         struct pace_view view;
 };
 
 struct message {
         uint8_t from;
         uint8_t to;
-        uint32_t from_id, to_id; /* text_id of their names, which say the same whoever numbers them; 0: an
-                                    earlier release's */
+        /* text_id() of both names, which does not depend on node numbers. 0: the sender runs an older
+         * release. */
+        uint32_t from_id, to_id;
         struct incarnation incarnation;
-        uint32_t seq;      /* counts up per core incarnation, never repeats */
-        bool wants_answer; /* a leader's beat: followers answer at once */
-        bool wants_grant;  /* a follower's answer: the leader grants at once */
-        bool readmits; /* a leader that has its lease without the receiver takes it in as a voter (rule 6) */
-        uint32_t members;      /* digest of the membership; of another membership nothing counts */
-        uint64_t config;       /* digest of the configuration file; a difference is shown */
-        uint8_t feature_level; /* the highest that the sender understands (rule 27) */
-        uint8_t hears;         /* bit i: the sender has lately heard the receiver on link i */
-        bool invalid_voter;    /* has no valid state: its votes and answers do not count (rule 6) */
-        bool leaving;          /* on its way out: give it nothing, take what it has */
-        bool resigned;         /* led, and gave up leading: elect another at once */
-        bool leads;            /* leader of `term` */
-        bool left;             /* last words: holds nothing, exits now */
-        bool detached;         /* asks to be marked as detached, or to stay so (rule 39) */
-        span watchdog; /* the sender's is armed: so long after the end of its last lease its machine has
-                          been reset if it still held anything; 0: not armed (rule 15) */
+        uint32_t seq;      /* increases with each message of this incarnation to this receiver */
+        bool wants_answer; /* a leader's heartbeat, which followers acknowledge at once */
+        bool wants_grant;  /* a follower's acknowledgment, which the leader answers with a grant at once */
+        /* The leader has a lease without the receiver's support, and readmits the receiver as a voter (rule
+         * 6). */
+        bool readmits;
+        uint32_t members;      /* digest of the membership; votes and state with another digest are ignored */
+        uint64_t config;       /* digest of the configuration file; differences are reported to operators */
+        uint8_t feature_level; /* the highest level that the sender supports (rule 27) */
+        uint8_t hears;         /* bit i: the sender has recently received the receiver's messages on link i */
+        /* The sender has no valid state, so its votes and acknowledgments do not count (rule 6). */
+        bool invalid_voter;
+        bool leaving;  /* the sender is shutting down, so its groups must move to other nodes */
+        bool resigned; /* the sender has resigned as the leader, so an election can start at once */
+        bool leads;    /* the sender is the leader of `term` */
+        bool left;     /* the last message: the sender holds no groups and exits now */
+        bool detached; /* asks to be marked as detached, or to stay so (rule 39) */
+        /* The watchdog wait: this long after the end of the sender's last lease, its watchdog has reset the
+         * machine if it still held any resources. 0: no watchdog is armed (rule 15). */
+        span watchdog;
         uint32_t term;
-        uint8_t leader;        /* of that term as far as known; NODE_NONE */
-        struct version newest; /* document that the sender has on disk */
+        uint8_t leader;        /* the leader of `term`; NODE_NONE: not known */
+        struct version newest; /* version of the replicated state on the sender's disk */
         struct version committed;
-        struct echo echo; /* of the receiver; zero: has not heard it */
+        struct echo echo; /* all zero if the sender has received nothing from the receiver */
         struct answer answer;
         struct grant grant;
         struct ballot ballot;
         struct order order;
         struct order_result result;
-        bool has_document;  /* the sender's newest, in full */
-        uint8_t disk_error; /* errno by which it cannot write its state; 0: it can. It votes for nobody until
-                               then. An earlier release does not say it */
-        uint64_t unable;  /* bit i: the group of hold[i] cannot be served there yet, for want of a carrier, an
-                            interface or an address of the node's own; it is unfit, too. An earlier release
-                            does not say it */
-        uint16_t penalty; /* by so much the sender is less preferred, though fit. An earlier release does not
-                             say it */
-        struct pace_word pace; /* an earlier release does not say it */
-        char lock
-                [DOCUMENT_NAME]; /* a program of the sender's asks for it, and its document lacks it; "" none. An
-                                     earlier release does not say it */
+        bool has_document; /* `document` holds the sender's newest replicated state */
+        /* The errno value with which the sender fails to write its state; 0: no error. While the error lasts,
+         * the sender does not vote. Older releases do not send this field. */
+        uint8_t disk_error;
+        /* Bit i: the sender cannot run the group of hold[i] yet, because it lacks a carrier, an interface or
+         * its own address. `unfit` is then set too. Older releases do not send this field. */
+        uint64_t unable;
+        /* How much the sender's preference score is lowered, although it is eligible. Older releases do not
+         * send this field. */
+        uint16_t penalty;
+        struct pace_word pace; /* older releases do not send this field */
+        /* A lock that a program on the sender requests, and that is not in the sender's replicated state yet;
+         * "" for none. Older releases do not send this field. */
+        char lock[DOCUMENT_NAME];
         uint8_t hold_count;
         uint8_t copy_count;
-        /* what follows is large, and void beyond the counts */
+        /* The remaining fields are large, and are valid only as far as the counts and `has_document` say. */
         struct hold hold[DOCUMENT_GROUPS_MAX];
-        struct copy copy[DOCUMENT_GROUPS_MAX]; /* of groups with copies */
+        struct copy copy[DOCUMENT_GROUPS_MAX]; /* for groups with replicated data */
         struct document document;
 };

@@ -15,7 +15,8 @@ static bool is_recorded(const struct cluster *c, uint8_t g)
                epoch_equal(a->migration.epoch, c->tenure[g].migration.is.epoch);
 }
 
-/* Both nodes must find the record in their state file after a restart. */
+/* Returns whether the newest replicated state is committed and on this node's disk. Both nodes must find the
+ * record of the migration in their state file after a restart. */
 static bool is_durable(const struct cluster *c)
 {
         return version_equal(c->committed.version, c->state.document.version) &&
@@ -60,7 +61,7 @@ bool migration_source_is_done(const struct cluster *c, uint8_t g, const struct m
                peer_released(c, m->source, g, BOOT_ANY, m->source_epoch);
 }
 
-/* --- the source --- */
+/* --- The source --- */
 
 static bool is_source(const struct cluster *c, uint8_t g)
 {
@@ -78,7 +79,7 @@ static bool target_has_given_up(const struct cluster *c, uint8_t g, const struct
                epoch_compare(hold_of(c, m->target, g)->sealed, m->epoch) >= 0;
 }
 
-/* MIGRATION_NONE if the target is unreachable or has given up. */
+/* Returns the target's phase, or MIGRATION_NONE if the target is unreachable or has given up. */
 static enum migration_phase target_phase(const struct cluster *c, uint8_t g, const struct migration *m)
 {
         return peer_present(c, m->target) && !target_has_given_up(c, g, m)
@@ -142,7 +143,7 @@ bool cluster_may_run_elsewhere(const struct cluster *c, uint8_t group)
                (phase == MIGRATION_FAILED && is_source(c, group) && is_recorded(c, group));
 }
 
-/* --- the target --- */
+/* --- The target --- */
 
 enum readiness { READY_FOR_RESTART, READY_LATER, READY_TO_RECEIVE };
 
@@ -164,7 +165,7 @@ static enum readiness readiness(const struct cluster *c, uint8_t g)
             a->debt_count != 0 || c->memory.error ||
             peer_released(c, a->from, g, BOOT_ANY, a->migration.source_epoch))
                 return READY_FOR_RESTART;
-        /* A provider with a single owner may itself be waiting for the source to stop this group. */
+        /* A dependency with a single owner may itself be waiting for the source to stop this group. */
         const struct cluster_group *provider = waits_for(c, g);
         if (provider && !provider->everywhere)
                 return READY_FOR_RESTART;
@@ -221,7 +222,7 @@ static void settle_target(struct cluster *c, uint8_t g)
         }
 }
 
-/* --- both --- */
+/* --- Both nodes --- */
 
 void migration_resume(struct cluster *c, uint8_t g, enum hold_state was)
 {
@@ -238,7 +239,7 @@ void migration_resume(struct cluster *c, uint8_t g, enum hold_state was)
         } else if (is_self(c, m->target) && was == HOLD_STOPPING) {
                 t->migration = (struct migrating){.is = *m, .expects = true};
                 if (epoch_compare(m->epoch, t->sealed) > 0)
-                        t->sealed = m->epoch; /* tells the source not to wait for this node */
+                        t->sealed = m->epoch; /* This tells the source not to wait for this node. */
         }
 }
 
@@ -253,7 +254,7 @@ void migration_settle(struct cluster *c, uint8_t g)
                 return;
         }
         if (t->hold == HOLD_NONE && (own->phase == MIGRATION_SENDING || own->phase == MIGRATION_SENT))
-                set_phase(c, g, MIGRATION_NONE); /* the release says all that others need to know */
+                set_phase(c, g, MIGRATION_NONE); /* The release tells the other nodes all that they need. */
         if (a && !epoch_none(a->migration.epoch) && is_self(c, a->migration.source) && !is_recorded(c, g) &&
             own->phase != MIGRATION_SENDING && own->phase != MIGRATION_SENT)
                 *own = (struct migrating){.is = a->migration};

@@ -1,41 +1,45 @@
-/* migration.h - live migration (rule 37); for the files of src/cluster only. */
+/* Live migration (rule 37), for use in src/cluster only. */
 #pragma once
 
 #include "cluster/brain.h"
 
 /* migration.c */
-/* The phase that the node reports for the migration `m`. */
+/* Returns the phase that the node reports for the migration `m`. */
 enum migration_phase migration_phase_on(const struct cluster *c, uint8_t node, uint8_t g,
                                         const struct migration *m);
-/* Whether the source will never deliver the resource, or has done so already. */
+/* Returns whether the source has delivered the resource, or never will. */
 bool migration_source_is_done(const struct cluster *c, uint8_t g, const struct migration *m);
-/* The phase that this node reports. */
+/* Returns the phase that this node reports. */
 enum migration_phase migration_reported(const struct cluster *c, uint8_t g);
-/* A new haven-core continues the migration that the state file records. `was`: the group's state in the ledger. */
+/* Continues, in a new haven-core, the migration that the state file records. `was` is the group's state in
+ * shared memory. */
 void migration_resume(struct cluster *c, uint8_t g, enum hold_state was);
 void migration_settle(struct cluster *c, uint8_t g);
 void migration_event(struct cluster *c, uint8_t g, const struct cluster_event *event);
-/* The group is about to be stopped on this node. */
+/* Must be called when the group is about to be stopped on this node. */
 void migration_stopping(struct cluster *c, uint8_t g);
 
-/* On the source: whether the switchover must not stop the group now. */
+/* On the source: returns whether the switchover must not stop the group now. */
 bool migration_keeps_source(const struct cluster *c, uint8_t g);
-/* On the target, which has started the warm part: whether it must not report yet that it is ready. */
+/* On the target, after it has started the warm part: returns whether it must not report yet that it is
+ * ready. */
 bool migration_delays_target(const struct cluster *c, uint8_t g);
-/* The same node: begins to receive the resource if it can. The caller then enters HOLD_STARTING. */
+/* On the target: begins to receive the resource if that is possible. If it returns true, the caller enters
+ * HOLD_STARTING. */
 bool migration_begin_receiving(struct cluster *c, uint8_t g);
-/* The same node, later: whether the start can be completed as soon as the source has released the group. */
+/* On the target: returns whether the start can be completed as soon as the source has released the group. */
 bool migration_awaits_start(const struct cluster *c, uint8_t g);
 
 /* migration_govern.c */
-/* The leader has assigned the group to a node; `previous` was the epoch before that. */
+/* Records a live migration, if one is possible, after the leader has assigned the group to a node. `previous`
+ * is the epoch before that assignment. */
 void migration_open(struct cluster *c, uint8_t g, struct assignment *a, struct epoch previous);
 /* Ends the migration when that is safe. Returns whether the group must not be placed now. */
 bool migration_govern(struct cluster *c, uint8_t g, const struct assignment *a);
 /* Describes a migration in progress for the status. */
 void migration_status(const struct cluster *c, uint8_t g, const struct assignment *a, struct state_reason *r);
 
-/* Whether the target of the migration is still the owner. */
+/* Returns whether the target of the migration is still the owner. */
 static inline bool migration_is_current(const struct assignment *a, const struct migration *m)
 {
         return a && a->owner == m->target && epoch_equal(a->epoch, m->epoch);

@@ -3,7 +3,8 @@
 
 #include "base/text.h"
 
-/* A group that it needs on the same node stops on the source only after this group has. */
+/* Returns whether the group supports live migration. It must not depend on a group on the same node, because
+ * that group stops on the source only after this group has stopped. */
 static bool can_migrate(const struct cluster *c, uint8_t g)
 {
         const struct cluster_group *group = &c->settings->group[g];
@@ -26,7 +27,7 @@ void migration_open(struct cluster *c, uint8_t g, struct assignment *a, struct e
                                                   .epoch = a->epoch};
 }
 
-/* Whether the node might still hold the group under that epoch. */
+/* Returns whether the node might still hold the group under that epoch. */
 static bool may_hold(const struct cluster *c, uint8_t g, const struct assignment *a, uint8_t node,
                      struct epoch epoch)
 {
@@ -39,7 +40,8 @@ static bool may_hold(const struct cluster *c, uint8_t g, const struct assignment
                !peer_released(c, node, g, a->owner_boot, epoch);
 }
 
-/* As after `haven move` to the source, so that failback does not repeat the attempt. The target stays eligible for a failover. */
+/* Makes the group prefer the source, as after `haven move`, so that failback does not repeat the attempt. The
+ * target stays eligible for a failover. */
 static void prefer_source(struct cluster *c, uint8_t g, uint8_t source)
 {
         for (uint64_t unit = c->settings->group[g].with | 1ULL << g; unit; unit &= unit - 1) {

@@ -1,4 +1,4 @@
-/* migration_state.h - what a node remembers of a live migration. */
+/* The state that a node keeps for a live migration (migration.c). */
 #pragma once
 
 #include "cluster/message.h"
@@ -8,6 +8,6 @@ struct migrating {
         struct migration is;
         enum migration_phase phase;
         bool expects;   /* target: the resource might still arrive, so a stop would prove nothing */
-        bool inherited; /* source: an earlier core may have begun to send */
+        bool inherited; /* source: an earlier haven-core may have begun to send */
         bool aborting;
 };

@@ -10,7 +10,8 @@ static bool has_failed_on(const struct cluster *c, uint8_t g, uint8_t node)
         return peer_present(c, node) && hold_on(c, node, g).state == HOLD_FAILED;
 }
 
-/* If the cleanup at havend's start fails (no epoch), fencing would only repeat it at every boot. */
+/* Returns whether the group has failed to stop on the node. A failed cleanup at havend's start (no epoch)
+ * does not count, because fencing would only repeat it at every boot. */
 static bool is_stuck_on(const struct cluster *c, uint8_t g, uint8_t node)
 {
         struct hold h = hold_on(c, node, g);
@@ -18,7 +19,7 @@ static bool is_stuck_on(const struct cluster *c, uint8_t g, uint8_t node)
         return peer_present(c, node) && h.state == HOLD_STUCK && !epoch_none(h.epoch);
 }
 
-/* The voters that remain without `node` and without those that are being fenced. */
+/* Returns the voters that remain without `node` and without those that are being fenced. */
 static uint64_t remaining(const struct cluster *c, uint8_t node)
 {
         uint64_t nodes = 0;
@@ -30,7 +31,7 @@ static uint64_t remaining(const struct cluster *c, uint8_t node)
         return nodes;
 }
 
-/* Whether another node would keep serving without `node`. */
+/* Returns whether another node could keep running groups without `node`. */
 static bool has_other_node(const struct cluster *c, uint8_t node)
 {
         for (uint64_t left = remaining(c, node); left; left &= left - 1) {
@@ -41,7 +42,8 @@ static bool has_other_node(const struct cluster *c, uint8_t node)
         return false;
 }
 
-/* Fencing must not cost the quorum. A weak arbiter and the arbiter `fence` vote in place of the fenced node. */
+/* Returns whether the node can be fenced without losing the quorum. A weak arbiter and the arbiter `fence`
+ * vote in place of the fenced node. */
 static bool can_fence(const struct cluster *c, uint8_t node)
 {
         if (!(c->settings->fenceable & 1ULL << node) || !has_other_node(c, node))
@@ -78,7 +80,8 @@ bool on_failure_blocks(const struct cluster *c, uint8_t g, const struct assignme
                has_failed_on(c, g, a->owner) && epoch_equal(hold_on(c, a->owner, g).epoch, a->epoch);
 }
 
-/* If fencing keeps failing, the group is stopped and moved in the ordinary way. */
+/* Returns whether the failed group must stay where it is until its node has been fenced. If fencing keeps
+ * failing, the group is stopped and moved in the ordinary way. */
 static bool waits_for_fencing(const struct cluster *c, uint8_t g, uint8_t node)
 {
         return c->settings->group[g].on_failure == CLUSTER_ON_FAILURE_FENCE && has_failed_on(c, g, node) &&
@@ -120,7 +123,8 @@ void on_failure_blame(struct cluster *c, uint8_t g, uint8_t node)
              group->name, node_name(c, node));
 }
 
-/* A move from the owner to itself: the owner stops the failed instance before it starts the new assignment (rule 11). */
+/* The restart is a move from the owner to itself: the owner stops the failed instance before it starts the
+ * new assignment (rule 11). */
 void on_failure_unblock(struct cluster *c, uint8_t g)
 {
         struct assignment *a = document_group(&c->state.document, c->settings->group[g].id);
@@ -141,7 +145,7 @@ void on_failure_resign(struct cluster *c)
         for (uint64_t left = remaining(c, c->settings->self); left; left &= left - 1)
                 has_successor |= !on_failure_fence_reason(c, (uint8_t)__builtin_ctzll(left));
         if (!has_successor)
-                return; /* the next leader would resign too */
+                return; /* The next leader would have to resign too. */
         step_down(c, "this node must be fenced after a failure, and a leader cannot fence itself");
         c->resigned = true;
 }

@@ -1,15 +1,16 @@
-/* Operators' orders: given on any node, done by the leader, answered when a quorum has the result on disk. */
+/* Operator commands, called orders in the code. A command can be given on any node. The leader applies it,
+ * and the result is reported when a quorum has stored the change. */
 #include "cluster/brain.h"
 #include "cluster/policies.h"
 
-#define ORDER_WAIT_S 5 /* for a leader to be there and to answer */
+#define ORDER_WAIT_S 5 /* seconds to wait for a leader and its reply */
 
 static void order_end(struct cluster *c, uint8_t i, enum order_error error)
 {
         struct todo *todo = c->todo;
 
         if (todo->order_count == TODO_ORDERS_MAX)
-                return; /* told in the next step */
+                return; /* The result is reported in a later step. */
         todo->order[todo->order_count++] = (struct order_done){.id = c->order[i].id, .error = error};
         c->order_applied = false;
         for (uint8_t j = i; j + 1 < c->order_count; j++) {
@@ -21,7 +22,7 @@ static void order_end(struct cluster *c, uint8_t i, enum order_error error)
 
 void order_take(struct cluster *c, const struct order *order)
 {
-        /* an earlier release would take the whole message for nonsense */
+        /* An older release would reject the whole message as invalid. */
         if ((order->kind == ORDER_ACCEPT && !copies_in_force(c)) ||
             (order_is_scoped_maintenance(order->kind) && maintenance_is_unsupported(c))) {
                 c->todo->order[c->todo->order_count++] =
@@ -38,7 +39,8 @@ void order_take(struct cluster *c, const struct order *order)
         c->changed = true;
 }
 
-/* Whether the group, with all that go with it, may be on that node without anybody having to leave it. */
+/* Returns whether the group, with all groups that run with it, can run on the node without displacing another
+ * group. */
 static bool can_run(const struct cluster *c, uint8_t g, uint8_t node)
 {
         struct placement_query q;
@@ -54,7 +56,8 @@ static bool can_run(const struct cluster *c, uint8_t g, uint8_t node)
                placement_room(&q, unit, others & ~unit, node, NULL);
 }
 
-/* Without a node named: the most preferred one that is fit and is not the owner. */
+/* Chooses the target for a move that names no node: the most preferred node that can run the group and is not
+ * its owner. */
 static uint8_t other_node(const struct cluster *c, uint8_t g, uint8_t owner)
 {
         const struct cluster_group *group = &c->settings->group[g];
@@ -65,7 +68,7 @@ static uint8_t other_node(const struct cluster *c, uint8_t g, uint8_t owner)
         return NODE_NONE;
 }
 
-/* For those too who go with it. */
+/* Records `node` as the operator's choice for the group and for all groups that run with it. */
 static void wish(struct cluster *c, uint8_t g, uint8_t node)
 {
         for (uint64_t unit = c->settings->group[g].with | 1ULL << g; unit; unit &= unit - 1) {
@@ -179,7 +182,8 @@ static bool can_apply(const struct cluster *c)
                (c->edited || version_equal(c->committed.version, c->state.document.version));
 }
 
-/* A leader cannot fence itself. It resigns without an answer, and the sender repeats the command to the next leader. */
+/* Resigns if the command is to fence this leader, because a leader cannot fence itself. It sends no reply, so
+ * the sender repeats the command to the next leader. */
 static bool resign_to_be_fenced(struct cluster *c, uint8_t from, const struct order *o)
 {
         if (o->kind != ORDER_FENCE || !is_self(c, o->node) || !(c->settings->fenceable & 1ULL << o->node) ||
@@ -196,7 +200,7 @@ void order_heard(struct cluster *c, uint8_t from, const struct message *m)
 
         if (m->result.id && c->order_count && c->order[0].id == m->result.id)
                 order_end(c, 0, (enum order_error)m->result.error);
-        /* said until it is answered: done once */
+        /* The sender repeats its command until it gets the result, so apply each ID only once. */
         if (m->order.kind == ORDER_NONE || m->order.id == p->result.id || !can_apply(c))
                 return;
         if (resign_to_be_fenced(c, from, &m->order))
@@ -206,11 +210,12 @@ void order_heard(struct cluster *c, uint8_t from, const struct message *m)
         p->speak = true;
 }
 
-/* Our own operators' orders, where we lead. */
+/* Applies and completes the oldest command of this node's operators, if this node is the leader. */
 static void settle_own(struct cluster *c)
 {
         if (c->role != ROLE_LEADER) {
-                c->order_applied = false; /* the next leader may not have it: it is told again */
+                /* The next leader may lack the change, so the command is sent again. */
+                c->order_applied = false;
                 return;
         }
         if (!c->order_applied && can_apply(c)) {

@@ -1,6 +1,9 @@
+/* Estimates the worst expected delay from measurements, and derives `heartbeat` and `dead` from it
+ * (pace.h). */
 #include "cluster/pace.h"
 
-/* People know these numbers, and a choice does not change with every breath of the network. In ms. */
+/* The values of `dead` that tuning chooses from, in milliseconds. Round numbers are familiar to operators,
+ * and keep the choice from changing with every fluctuation of the network. */
 static const uint16_t steps[] = {30, 40, 60, 80, 100, 150, 170, 200, 300, 500, 700, 1000};
 
 #define STEPS (sizeof(steps) / sizeof(steps[0]))
@@ -59,9 +62,12 @@ static uint64_t root(uint64_t x)
         return r;
 }
 
-/* The worst of many rounds follows Gumbel's law, whose tail falls as that of networks and schedulers does at rest:
- * ten years have 3e7 rounds, so once in them a round's worst lies thirteen deviations above the mean. What falls more
- * slowly shows by a worst that stands alone: that may come twice as late. */
+/* Returns the statistics of a source over all periods, for expected().
+ *
+ * The maxima of the rounds are assumed to follow a Gumbel distribution, whose tail resembles that of idle
+ * networks and schedulers. Ten years have 3e7 rounds, so once in that time a round's maximum is 13 standard
+ * deviations above the mean. A heavier tail shows up as a single outlier, so twice the worst delay is
+ * expected too. */
 static struct pace_spell whole(const struct pace_source *s, uint32_t at)
 {
         struct pace_spell all = {.worst = s->worst, .node = s->node, .when = s->when};
@@ -69,7 +75,7 @@ static struct pace_spell whole(const struct pace_source *s, uint32_t at)
         for (unsigned i = 0; i < PACE_SPELLS; i++) {
                 const struct pace_spell *spell = &s->spell[i];
                 if (i > at && spell->rounds == 0)
-                        break; /* nor have those behind it been used */
+                        break; /* The later periods are unused too. */
                 all.rounds += spell->rounds;
                 all.sum += spell->sum;
                 all.squares += spell->squares;
@@ -115,8 +121,10 @@ struct pace_view pace_look(const struct pace *p)
         return v;
 }
 
-/* Ten times a second, for each costs time of the processor, where what is lost can be asked for again before leases end:
- * so short may `dead` be. Else a fifth, as by hand; not more often than 50 times a second while four fit. */
+/* Each heartbeat costs CPU time. Ten per second suffice if lost messages are retransmitted before the leases
+ * expire, which is possible from PACE_CHEAP on. Otherwise the interval is a fifth of `dead`, as in a manual
+ * configuration, and at most 100 ms. It stays at 20 ms or more for as long as four intervals fit into
+ * `dead`. */
 span pace_heartbeat(span dead, bool repeats)
 {
         if (repeats && dead.us >= PACE_CHEAP.us)

@@ -1,9 +1,10 @@
-/* pace.h - how fast a cluster can be: what came late, what follows from that, and heartbeat and dead chosen by
- * it.
+/* The statistics behind the automatic tuning of `heartbeat` and `dead`. find_speed.c connects them to the
+ * state machine.
  *
- * A node notes how late things come over each link, and how late it wakes itself. Of every ten seconds the worst
- * counts; from how these spread follows what comes less than once in ten years. `dead` is as short as it can be
- * for no lease to end by that. Nothing here reads a clock or remembers more than it is given. */
+ * A node records the delays of messages on each link, and its own scheduling delays. Only the worst delay of
+ * each ten-second round counts. The distribution of these maxima gives an estimate of the delay that occurs
+ * less than once in ten years. `dead` is the shortest value for which such a delay lets no lease expire.
+ * These functions read no clock and have no state of their own. */
 #pragma once
 
 #include "base/instant.h"
@@ -13,63 +14,69 @@
 #include <stdint.h>
 
 #define PACE_LINKS   8
-#define PACE_SELF    PACE_LINKS /* the node woke late: its processor was taken away, or its own work held it */
-#define PACE_ARBITER (PACE_LINKS + 1) /* a strong one: it answered late */
+#define PACE_SELF    PACE_LINKS       /* the node itself ran late: it lacked the CPU, or was busy */
+#define PACE_ARBITER (PACE_LINKS + 1) /* a strong arbiter replied late */
 #define PACE_SOURCES (PACE_LINKS + 2)
 
-#define PACE_MOST  span_s(1)    /* of `dead`, by choice */
-#define PACE_CHEAP span_ms(170) /* the shortest with which ten heartbeats a second suffice */
+#define PACE_MOST  span_s(1)    /* the longest `dead` that tuning chooses */
+#define PACE_CHEAP span_ms(170) /* the shortest `dead` for which ten heartbeats a second suffice */
 
-#define PACE_ROUND  span_s(10) /* of which the worst counts */
-#define PACE_ENOUGH 12         /* rounds, before anything is concluded from calm */
-#define PACE_SPELLS 32 /* of so many rounds: eight days in all, so that a weekly backup is remembered */
+#define PACE_ROUND  span_s(10) /* only the worst delay of each round counts */
+#define PACE_ENOUGH 12         /* rounds that are needed before low delays are trusted */
+#define PACE_SPELLS 32         /* periods of PACE_SPELL rounds; eight days in all, to cover a weekly backup */
 #define PACE_SPELL  2160
 
-/* The rounds of six hours. */
+/* Statistics for one period of PACE_SPELL rounds (six hours). */
 struct pace_spell {
         uint32_t rounds;
-        uint64_t sum, squares; /* of each round's worst, in us */
-        uint32_t worst;        /* of all, in us; */
-        uint8_t node;          /* whose it was, */
-        instant when;          /* and then */
+        uint64_t sum, squares; /* of the worst delay of each round, in microseconds */
+        uint32_t worst;        /* the worst delay of the period, in microseconds */
+        uint8_t node;          /* the node that caused that delay */
+        instant when;          /* when that delay occurred */
 };
 
+/* The delays of one source: a link, PACE_SELF or PACE_ARBITER. */
 struct pace_source {
-        uint32_t worst; /* of the round under way */
+        uint32_t worst; /* the worst delay of the current round, in microseconds */
         uint8_t node;
         instant when;
         struct pace_spell spell[PACE_SPELLS];
 };
 
 struct pace {
-        instant round; /* when the one under way began; LONG_AGO: none has */
-        uint32_t at;   /* the spell under way */
+        instant round; /* start of the current round; LONG_AGO: none has started */
+        uint32_t at;   /* index of the current period */
         struct pace_source source[PACE_SOURCES];
 };
 
-/* What keeps a node from being faster. */
+/* A summary of the delays that limit how short one node's timeouts can be. */
 struct pace_view {
-        bool young;     /* it has looked for too short a time to conclude anything from calm */
-        span needs;     /* so late may things come, once in ten years */
-        span without;   /* the same without the worst of the sources */
-        uint8_t source; /* the worst, */
-        uint8_t node;   /* the other end of that link, */
-        span late;      /* how late it was, */
-        instant when;   /* and when; LONG_AGO: nothing was late */
+        bool young;     /* too few rounds have been measured to trust low delays */
+        span needs;     /* the delay that is expected once in ten years */
+        span without;   /* the same, without the worst source */
+        uint8_t source; /* the worst source */
+        uint8_t node;   /* the node at the other end of that link */
+        span late;      /* the worst delay of that source */
+        instant when;   /* when it occurred; LONG_AGO: no delay has been seen */
 };
 
-/* Notes that something of this source, and of that node, came late by so much. */
+/* Records a delay of `late` for this source, caused by `node`. */
 void pace_late(struct pace *p, uint8_t source, uint8_t node, span late, instant now);
-/* To be called now and then; true: a round has ended, of that length. */
+/* Ends the current round if it has lasted for `round`, and returns whether it did. Must be called
+ * periodically. */
 bool pace_pass(struct pace *p, instant now, span round);
+/* Returns the summary of all recorded delays. */
 struct pace_view pace_look(const struct pace *p);
 
-/* The heartbeat that goes with `dead`. `repeats`, here and below: all nodes ask again for what they miss (timing.h). */
+/* Returns the heartbeat interval for a failure timeout. Here and below, `repeats` means that all nodes
+ * retransmit unanswered messages (timing.h). */
 span pace_heartbeat(span dead, bool repeats);
-/* Whether leases outlast what comes so late, one heartbeat lost beside it. */
+/* Returns whether leases survive a delay of `late` in addition to one lost heartbeat. */
 bool pace_bears(const struct timing *t, span late);
-/* The shortest `dead` that bears a quarter more than that; `most` if none does. */
+/* Returns the shortest `dead` from `least` on that tolerates a delay of `needs` plus 25%, or `most` if none
+ * does. */
 span pace_shortest(span needs, span least, span most, bool repeats);
-/* What `dead` should be after `now`: at once as long as it must be; shorter by one step at a time, if `calm`, and
- * if that bears a quarter more than expected. Never outside of `least` and `most`. */
+/* Returns the next value of `dead`, whose current value is `now`. The value rises at once as far as
+ * necessary. It falls by one step at a time, only if `calm` is set, and only if the lower value tolerates
+ * `needs` plus 25%. A new value is always between `least` and `most`. */
 span pace_choose(span now, span needs, bool calm, span least, span most, bool repeats);

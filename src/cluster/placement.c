@@ -1,3 +1,4 @@
+/* The placement algorithm (placement.h), and the texts that explain its results. */
 #include "cluster/placement.h"
 
 #include "cluster/maintenance.h"
@@ -87,22 +88,22 @@ const char *placement_reason_text(enum placement_reason r)
 
 #define BIT(i) (1ULL << (i))
 
-/* What is placed as one. */
+/* A set of groups that is placed as a whole. */
 struct unit {
         uint64_t groups;
         uint8_t lead;
-        uint8_t seat;   /* where it is, or NODE_NONE */
-        uint8_t wanted; /* NODE_NONE: no operator has a wish */
+        uint8_t seat;   /* the node that currently owns the unit, or NODE_NONE */
+        uint8_t wanted; /* the target of `haven move`, or NODE_NONE */
         int16_t priority;
-        bool in_maintenance; /* one of its resources is */
+        bool in_maintenance; /* one of its resources is in maintenance */
         enum { SEAT_FIT, SEAT_UNFIT, SEAT_UNABLE, SEAT_NONE } rank;
 };
 
-/* Who is where while units are asked one after the other. */
+/* The groups on each node while the units are placed one after another. */
 struct seating {
         const struct placement_query *q;
-        uint64_t placed[CLUSTER_NODES_MAX];  /* by this computation */
-        uint64_t sitting[CLUSTER_NODES_MAX]; /* not asked yet, on a fit seat */
+        uint64_t placed[CLUSTER_NODES_MAX];  /* groups that this computation has placed there */
+        uint64_t sitting[CLUSTER_NODES_MAX]; /* groups not placed yet, whose eligible owner is this node */
         uint8_t unit_count;
         struct unit unit[CLUSTER_GROUPS_MAX];
 };
@@ -119,7 +120,7 @@ static bool disabled(const struct placement_query *q, uint8_t g)
         return a && a->admin == GROUP_DISABLED;
 }
 
-/* --- room --- */
+/* --- Capacity --- */
 
 uint32_t placement_load(const struct placement_query *q, uint64_t groups, uint8_t node)
 {
@@ -148,7 +149,7 @@ bool placement_room(const struct placement_query *q, uint64_t unit, uint64_t oth
         return s->capacity[node] == 0 || placement_load(q, unit | others, node) <= s->capacity[node];
 }
 
-/* --- units --- */
+/* --- Units --- */
 
 uint64_t placement_stopped(const struct cluster_settings *settings, const struct document *document)
 {
@@ -179,7 +180,7 @@ uint64_t placement_unit(const struct placement_query *q, uint8_t g)
                        g);
 }
 
-/* How little can be expected of it: of those who cannot have it at all, none is worse than another. */
+/* Ranks an eligibility; lower is better. All nodes that cannot run the group at all have the same rank. */
 static int rank_of(enum place p)
 {
         switch (p) {
@@ -204,7 +205,7 @@ enum place placement_place(const struct placement_query *q, uint64_t unit, uint8
         return worst;
 }
 
-/* The one whose list, failback and rank count for all. */
+/* Returns the group whose node list, failback setting and name count for the whole unit. */
 static uint8_t lead_of(const struct cluster_settings *s, uint64_t groups)
 {
         uint8_t lead = (uint8_t)__builtin_ctzll(groups);
@@ -260,15 +261,16 @@ static void add_unit(struct seating *s, struct unit u)
                 s->sitting[u.seat] |= u.groups;
 }
 
-/* --- choosing --- */
+/* --- Choosing a node --- */
 
-/* Whether the unit may be there without anybody having to go. */
+/* Returns whether the unit fits on the node without displacing another unit. */
 static bool room_beside_all(const struct seating *s, const struct unit *u, uint8_t node)
 {
         return placement_room(s->q, u->groups, s->placed[node] | s->sitting[node], node, NULL);
 }
 
-/* Whether it may be there when those still to be asked, who are of lower priority, have to go. */
+/* Returns whether the unit fits on the node if it displaces the units that come later in the order of
+ * placement. */
 static bool room_beside_placed(const struct seating *s, const struct unit *u, uint8_t node)
 {
         return placement_room(s->q, u->groups, s->placed[node], node, NULL);
@@ -281,7 +283,7 @@ static bool anyway(const struct seating *s, const struct unit *u, uint8_t node)
 
 typedef bool room_fn(const struct seating *s, const struct unit *u, uint8_t node);
 
-/* How much the lead's i-th node is preferred. Among equals the order of the list counts. */
+/* Returns the score of the i-th node in the list of `lead`. Callers break ties by the order of the list. */
 static int32_t preference(const struct seating *s, const struct cluster_group *lead, uint8_t i)
 {
         return (int32_t)lead->preference[i] - s->q->penalty[lead->node[i]];
@@ -300,7 +302,8 @@ static uint8_t first(const struct seating *s, const struct unit *u, enum place w
         return best == NODE_NONE ? NODE_NONE : lead->node[best];
 }
 
-/* The most preferred node ahead of the seat that is fit and has been so for long enough. */
+/* Returns the most preferred node that ranks above the current owner, is eligible, and has been stable for
+ * long enough. Returns NODE_NONE if there is none. */
 static uint8_t failback_target(const struct seating *s, const struct unit *u)
 {
         const struct cluster_group *lead = &s->q->settings->group[u->lead];
@@ -378,7 +381,7 @@ static void place_unit(struct seating *s, const struct unit *u, struct placement
                 ret[__builtin_ctzll(left)] = p;
 }
 
-/* A suspended group keeps its room, whatever its priority is. */
+/* A suspended group keeps its share of the node's capacity, whatever its priority is. */
 static struct placement keep_in_place(struct seating *s, uint8_t g)
 {
         const struct assignment *a = assigned(s->q, g);

@@ -1,98 +1,106 @@
-/* placement.h - where groups belong: a pure function of what is wanted, what is, and who is fit.
+/* Placement computes on which node each group should run. It is a pure function of the settings, the
+ * replicated state and the eligibility of the nodes.
  *
- * All groups are placed together, for they share the room that nodes have. Groups joined by `with` are one
- * unit: one node, one fate. Units are asked in order: higher priority first; among equals those that have a
- * fit seat before those that have none, so that nobody moves for the sake of one that is not better; then by
- * name. A unit that fits nowhere takes the room of units of lower priority; otherwise nobody is disturbed. */
+ * All groups are placed together, because they share the capacity of the nodes. Groups that are linked by
+ * `with` form one unit, which is placed on one node and moves as a whole. Units are placed in order of
+ * priority. Among units of equal priority, those that already run on an eligible node come first, so that no
+ * unit moves for another one that is not more important. Remaining ties are broken by name. A unit that fits
+ * nowhere displaces units of lower priority; otherwise no unit is displaced. */
 #pragma once
 
 #include "cluster/cluster.h"
 
 #include <string.h>
 
-/* How a node stands towards a group. Only FIT ones are chosen; an UNFIT one if there is no better. Where all
- * that could serve it are UNABLE, it waits until one can. */
+/* A node's eligibility for a group. Placement chooses a PLACE_FIT node, or a PLACE_UNFIT node if there is no
+ * better one. If all nodes that could run the group are PLACE_UNABLE, the group waits until one of them is
+ * ready. */
 enum place {
         PLACE_FIT,
         PLACE_OFFLINE,
         PLACE_LEAVING,
         PLACE_STANDBY,
         PLACE_MAINTENANCE,
-        PLACE_NO_VOTE,   /* lost its state and is not readmitted yet */
-        PLACE_UNKNOWN,   /* its configuration does not have the group */
-        PLACE_FAILED,    /* the group failed there; `clear` forgives */
+        PLACE_NO_VOTE,   /* not a valid voter, for example because it has lost its state */
+        PLACE_UNKNOWN,   /* the node's configuration does not have the group */
+        PLACE_FAILED,    /* the group has failed there; `haven clear` removes the record */
         PLACE_STOPPED,   /* the group failed on another node, and has `on-failure = stop` */
-        PLACE_COMPANY,   /* a group that runs everywhere, and that this one goes with, failed there */
-        PLACE_ELSEWHERE, /* not in its list: asked of a group that goes with another */
-        PLACE_REFUSED,   /* somebody else answers for its address; tried again soon */
-        PLACE_UNFIT,     /* could serve it, if badly: a check of the node is down, a disk is full */
-        PLACE_UNABLE,    /* cannot serve it yet: no carrier, no interface, no address of its own there */
-        /* of a group whose nodes each have a copy of its data */
-        PLACE_COPY,     /* its copy is not current */
-        PLACE_LOOKING,  /* it has not looked at its data yet: as UNABLE */
-        PLACE_ENDED,    /* the engine ended there a moment ago: as UNFIT */
-        PLACE_EARLIER,  /* a node runs a haven that does not know of copies */
+        PLACE_COMPANY,   /* an `everywhere` group that this group needs has failed there */
+        PLACE_ELSEWHERE, /* not in the group's list of nodes; can occur for a group in a unit */
+        PLACE_REFUSED,   /* another host uses the group's address; the start is retried soon */
+        PLACE_UNFIT,     /* degraded but usable: a node health check is failing, or a disk is full */
+        PLACE_UNABLE,    /* not ready yet: it lacks a carrier, an interface or its own address */
+        /* The remaining values are for groups with replicated data. */
+        PLACE_COPY,     /* the node's copy is not up to date */
+        PLACE_LOOKING,  /* the node has not examined its data yet; treated as PLACE_UNABLE */
+        PLACE_ENDED,    /* the primary has just exited there; treated as PLACE_UNFIT */
+        PLACE_EARLIER,  /* a node runs a release that does not support replicated data */
         PLACE_RESERVED, /* its replica is asynchronous, delayed or never promoted */
 };
 const char *place_text(enum place p);
 enum code place_code(enum place p);
-/* Whether it can only be waited for. */
+/* Returns whether the node is not ready yet, so that the group can only wait for it. */
 static inline bool place_is_unable(enum place p)
 {
         return p == PLACE_UNABLE || p == PLACE_LOOKING;
 }
 
-/* Whether the node is in the group's list. */
+/* Returns whether the node is in the group's list. */
 static inline bool lists(const struct cluster_group *g, uint8_t node)
 {
         return memchr(g->node, node, g->node_count) != NULL;
 }
 
+/* The input of placement. placement_ask() fills it from the state machine. */
 struct placement_query {
         const struct cluster_settings *settings;
         const struct document *document;
         uint8_t place[CLUSTER_GROUPS_MAX][CLUSTER_NODES_MAX]; /* enum place */
-        uint16_t penalty[CLUSTER_NODES_MAX];  /* by which a node is less preferred, though fit */
-        uint64_t settled[CLUSTER_GROUPS_MAX]; /* bit i: node i is well for long enough for failback */
+        uint16_t penalty[CLUSTER_NODES_MAX];  /* how much each node's preference score is lowered */
+        uint64_t settled[CLUSTER_GROUPS_MAX]; /* bit i: node i has been stable long enough for failback */
 };
 
 enum placement_reason {
         PLACEMENT_DISABLED,   /* `haven stop` */
-        PLACEMENT_HALTED,     /* `haven stop` of a group that it comes after */
-        PLACEMENT_EVERYWHERE, /* has no one node */
-        PLACEMENT_SUSPENDED,  /* by maintenance (maintenance.h): it stays where it is */
+        PLACEMENT_HALTED,     /* `haven stop` of a group that this group depends on */
+        PLACEMENT_EVERYWHERE, /* the group has no single owner */
+        PLACEMENT_SUSPENDED,  /* the group stays where it is because of maintenance (maintenance.h) */
         PLACEMENT_WANTED,     /* `haven move` */
-        PLACEMENT_FAILBACK,   /* a preferred node is well again */
-        PLACEMENT_STAYS,      /* the owner is fit */
-        PLACEMENT_PREFERRED,  /* the first fit node in order of preference */
-        PLACEMENT_DISPLACES,  /* the same, but somebody of lower priority has to go */
-        PLACEMENT_LEAST_BAD,  /* nobody is fit: better a node that is not well than none */
-        PLACEMENT_WAITS,      /* nobody can serve it yet: it stays where it is, or is nowhere */
-        PLACEMENT_NO_ROOM,    /* nodes are fit, but full, or one that it keeps apart from is there */
+        PLACEMENT_FAILBACK,   /* a preferred node has recovered */
+        PLACEMENT_STAYS,      /* the owner is still eligible */
+        PLACEMENT_PREFERRED,  /* the first eligible node in order of preference */
+        PLACEMENT_DISPLACES,  /* as PLACEMENT_PREFERRED, but groups of lower priority must leave */
+        PLACEMENT_LEAST_BAD,  /* no node is healthy, and a degraded node is better than none */
+        PLACEMENT_WAITS,      /* no node is ready yet; the group stays where it is, or has no owner */
+        PLACEMENT_NO_ROOM,    /* every eligible node is full, or runs a group that must be kept apart */
         PLACEMENT_NOWHERE,
-        PLACEMENT_ASKED, /* a lock: a program there asks for it */
+        PLACEMENT_ASKED, /* for a lock: a program on that node requests it */
 };
 const char *placement_reason_text(enum placement_reason r);
 
 struct placement {
-        uint8_t to; /* NODE_NONE: nobody should own it */
+        uint8_t to; /* NODE_NONE: the group should have no owner */
         enum placement_reason why;
-        uint8_t lead;  /* of its unit: whose list, failback and rank count for all */
-        uint64_t unit; /* what is placed as one: itself, and those that run under `with` */
+        uint8_t lead;  /* the group whose node list, failback setting and name count for the whole unit */
+        uint64_t unit; /* the groups that are placed together: this one, and those linked by `with` */
 };
 
-/* Fills one row for each group of the settings. */
+/* Fills one entry of `ret` for each group in the settings. */
 void placement_compute(const struct placement_query *q, struct placement ret[static CLUSTER_GROUPS_MAX]);
 
-/* Groups that are to be stopped: by an operator, or since they come after one that is. */
+/* Returns the groups that must be stopped, because an operator has stopped them or a group that they depend
+ * on. */
 uint64_t placement_stopped(const struct cluster_settings *settings, const struct document *document);
-/* The groups that stand or fall together with `g`: itself, and those that run under `with`. */
+/* Returns the unit of `g`: the group itself, and those linked to it by `with` that are neither stopped nor
+ * suspended. */
 uint64_t placement_unit(const struct placement_query *q, uint8_t g);
-/* What the node is to a whole unit: the worst of what it is to each member. */
+/* Returns the node's eligibility for a whole unit, which is its worst eligibility for any group of the
+ * unit. */
 enum place placement_place(const struct placement_query *q, uint64_t unit, uint8_t node);
-/* Whether `unit` may be on `node` beside `others`, by capacity and `apart`. If not, *ret_stranger (which may
- * be NULL) is the group that it has to keep apart from, or CLUSTER_GROUPS_MAX: no room. */
+/* Returns whether capacity and `apart` allow `unit` to run on `node` next to the groups `others`. If not,
+ * *ret_stranger is the group that the unit must be kept apart from, or CLUSTER_GROUPS_MAX if capacity is
+ * lacking. `ret_stranger` may be NULL. */
 bool placement_room(const struct placement_query *q, uint64_t unit, uint64_t others, uint8_t node,
                     uint8_t *ret_stranger);
-/* What `groups`, and those that run everywhere, take of the node. */
+/* Returns the capacity that `groups` use on the node, together with the groups that run everywhere. */
 uint32_t placement_load(const struct placement_query *q, uint64_t groups, uint8_t node);

@@ -1,35 +1,36 @@
-/* policies.h - the group settings `restart-with`, `instances`, `on-failure` and `on-stop-failure`; for the files of src/cluster
- * only. */
+/* The group settings `restart-with`, `instances`, `on-failure` and `on-stop-failure`, for use in src/cluster
+ * only. A provider is a group that another group, the dependent, names in `restart-with`. */
 #pragma once
 
 #include "cluster/brain.h"
 
 /* restart_with.c */
-/* Whether the provider has started and is not about to stop. */
+/* Returns whether the provider has started and is not about to stop. */
 bool restart_with_ready(const struct cluster *c, uint8_t provider);
 struct providers restart_with_providers(const struct cluster *c, uint8_t g);
 /* Stops the running group if it has to restart. */
 void restart_with_settle(struct cluster *c, uint8_t g);
-/* Whether a planned stop of the provider must wait for a dependent. */
+/* Returns whether a planned stop of the provider must wait for a dependent. */
 bool restart_with_delays_stop(const struct cluster *c, uint8_t provider);
 void restart_with_announce(struct cluster *c, uint8_t provider);
 
 /* instances.c */
-/* Whether the limit lets this node keep or start its instance. */
+/* Returns whether the limit lets this node keep or start its instance. */
 bool instances_allow(const struct cluster *c, uint8_t g);
 
 /* on_failure.c */
-/* The leader has learned that the group has failed while running on the node. */
+/* Applies `on-failure` when the leader learns that the group has failed while running on the node. */
 void on_failure_blame(struct cluster *c, uint8_t g, uint8_t node);
-/* Whether a failed stop counts as a failure, so that the group does not return to the node after it was fenced. */
+/* Returns whether a failed stop counts as a failure, so that the group does not return to the node after it
+ * was fenced. */
 bool on_failure_blames_stuck(const struct cluster *c, uint8_t g, uint8_t node);
-/* Whether the failed group stays on its owner until an operator acts. */
+/* Returns whether the failed group stays on its owner until an operator acts. */
 bool on_failure_blocks(const struct cluster *c, uint8_t g, const struct assignment *a);
-/* Restarts such a group. */
+/* Restarts a group for which on_failure_blocks() is true. */
 void on_failure_unblock(struct cluster *c, uint8_t g);
-/* Whether the groups of `unit` must not be moved now for that reason. */
+/* Returns whether a failure policy forbids moving the groups of `unit` now for the reason `why`. */
 bool on_failure_holds(const struct cluster *c, uint64_t unit, enum placement_reason why);
-/* Why a node that is online must be fenced, or NULL. */
+/* Returns why a node that is online must be fenced, or NULL. */
 const char *on_failure_fence_reason(const struct cluster *c, uint8_t node);
-/* The leader resigns if it is such a node. */
+/* Makes the leader resign if it must be fenced itself. */
 void on_failure_resign(struct cluster *c);

@@ -1,3 +1,5 @@
+/* The encoding of the etcd arbiter's value, and the decisions that a node makes on the arbiter's behalf
+ * (register.h). */
 #include "cluster/register.h"
 
 #include "base/bytes.h"
@@ -9,9 +11,10 @@
 
 #define REGISTER_MAGIC   0x48565247u /* "HVRG" */
 #define REGISTER_VERSION 1
-#define REGISTER_LIFE    1 /* a store has one life: its key says by itself whether it was lost */
+#define REGISTER_LIFE    1 /* constant, because the key itself shows whether the state was lost */
 
-/* A holder that lives is quiet again at once: it is not woken more often. */
+/* Minimum time between two moves out of the quiet key by a candidate. A leader that is still running moves
+ * the value back at once. */
 #define WAKE_PACE span_s(2)
 
 static size_t encode(const struct register_arbiter *r, uint8_t *bytes)
@@ -22,7 +25,7 @@ static size_t encode(const struct register_arbiter *r, uint8_t *bytes)
         writer_init(&w, bytes, REGISTER_BYTES_MAX);
         put_u32(&w, REGISTER_MAGIC);
         put_u8(&w, REGISTER_VERSION);
-        if (!k->voter) /* what stood here was older than what had been told */
+        if (!k->voter) /* The stored state was older than what had been reported, and is discarded. */
                 return (size_t)(w.at - bytes);
         put_u32(&w, k->term);
         put_u32(&w, k->vote);
@@ -67,7 +70,8 @@ bool register_observed(struct register_arbiter *r, instant now, int64_t revision
         bool there = revision != 0, was_voter = r->kept.voter;
         uint64_t renewal = 0;
 
-        /* the same revision says nothing: a backup may have been put back and have caught up */
+        /* Decode even if the revision is unchanged: a restored backup may have reached the same revision
+         * again. */
         if (there && !decode(r, bytes, n, &renewal)) {
                 r->seen = false;
                 return false;
@@ -79,7 +83,7 @@ bool register_observed(struct register_arbiter *r, instant now, int64_t revision
         if (!r->seen || there != r->there || was_voter != r->kept.voter)
                 r->first_seen = now;
         if (!r->seen || there != r->there || renewal != r->renewal)
-                r->renewed = now; /* it was some time before this */
+                r->renewed = now; /* The renewal happened at some earlier time. */
         r->renewal = renewal;
         r->revision = revision;
         r->quiet = there && quiet;
@@ -88,7 +92,8 @@ bool register_observed(struct register_arbiter *r, instant now, int64_t revision
         return true;
 }
 
-/* Never what stood there before, also not by a history that a backup has undone. */
+/* Returns a renewal value that the key has never had, not even in a history that a restored backup has
+ * undone. */
 static uint64_t new_renewal(const struct register_arbiter *r, const struct witness_question *q, instant now)
 {
         uint64_t renewal = (uint64_t)now.us ^ q->incarnation.boot * 0x9e3779b97f4a7c15u ^
@@ -97,8 +102,9 @@ static uint64_t new_renewal(const struct register_arbiter *r, const struct witne
         return renewal != r->renewal ? renewal : renewal + 1;
 }
 
-/* Whoever asks for a vote cannot see quiet renewals: there may have been one just now. Who no longer needs
- * its own ends them, or who leads without the arbiter: then the next candidate does not have to. */
+/* Returns whether to move the value out of the quiet key. A candidate must do so, because it cannot see
+ * renewals by reading, and one may have happened just now. A holder that no longer needs the arbiter, or a
+ * leader with a lease without it, also does so, which saves the next candidate the delay. */
 static bool must_wake(const struct register_arbiter *r, instant now, const struct witness_question *q)
 {
         if (!r->quiet)
@@ -108,9 +114,10 @@ static bool must_wake(const struct register_arbiter *r, instant now, const struc
         return q->ask != ARBITER_RENEW && span_between(r->woken, now).us >= WAKE_PACE.us;
 }
 
-/* The key is as we wrote it: nobody can have been elected since, for that would have changed it. A backup, put
- * back meanwhile, may have undone such a change; whoever was elected then took nothing within D, and finds an
- * older copy now (rule 6). */
+/* Returns whether a read renews this node's lease. If the value is still as this node wrote it, no other node
+ * can have been elected, because that would have changed the value. A restored backup may have undone such a
+ * change, so the last confirmation must be less than `dead` ago. A leader that was elected in that time has
+ * taken over no group yet, and will detect the old copy (rule 6). */
 static bool goes_on_quietly(const struct register_arbiter *r, instant now, const struct witness_question *q)
 {
         return r->quiet && r->renewed_of == q->from && r->renewal == r->ours &&
@@ -130,7 +137,8 @@ enum register_verdict register_judge(struct register_arbiter *r, instant now, in
         w->renewed_of = r->renewed_of;
         asked.life = REGISTER_LIFE;
         asked.seq = 1;
-        /* rule 6: when it was asked we know here, so it needs no other proof */
+        /* Rule 6: the time of the request is known here, so no further proof is needed that it was made after
+         * the wait. */
         w->waited = true;
         asked.without &= span_between(r->first_seen, asked_at).us >= timing_stretched(q->dead).us;
         (void)witness_judge(w, now, &asked, ret_answer);

@@ -1,20 +1,25 @@
-/* register.h - a vote kept in one key of a store that can compare and swap (etcd): rules.md rule 24.
+/* An arbiter whose state is one key in a store with compare-and-swap, such as etcd (docs/rules.md, rule
+ * 24).
  *
- * The store has no clock and judges nothing. Each node reads the key, judges for itself by the very rules of
- * a witness (witness.h), and writes what came of it on the condition that the key is still at the revision
- * that it judged by: then nobody has voted or renewed in between. How long ago a lease was renewed each node
- * knows by its own clock only, from when it first saw that renewal: never too long ago.
+ * The store has no clock and makes no decisions. Each node reads the key, and applies the rules of a witness
+ * (witness.h) to the value itself. It writes the result on the condition that the key still has the revision
+ * that it read, which means that no other node has voted or renewed in between. A node measures the age of a
+ * renewal on its own clock, from when it first saw that renewal, so it never overestimates the age.
  *
- * A store that keeps every value it ever had (etcd, until it is compacted) must not grow for as long as a
- * node is away. So who has renewed many times in a row moves the value once to a second key, the *quiet* one:
- * from then on a renewal is a reading that finds it as it was written. Nobody sees those: a candidate first
- * wakes the holder, by moving the value back, and judges by what follows. A holder that lives then renews by
- * writing; of one that does not, the last renewal was before. So a store that others have filled, and that
- * refuses to write, ends no lease that is renewed quietly. To a node of release 22ef7ed, which knows the
- * first key only, an arbiter whose key is not there has lost its state, and does not vote. Where both are
- * there the first counts: a leader that had its lease without the arbiter has written it.
+ * etcd keeps every value until its history is compacted, and must not keep growing for as long as a node is
+ * offline. After many renewals in a row, the leader therefore moves the value to a second key, called the
+ * quiet key. From then on, it renews its lease by reading the value and finding it unchanged. As a result, a
+ * store that is full and rejects writes does not end such a lease.
  *
- * Pure. Only one exchange with the store at a time:
+ * Other nodes cannot see these reads. A candidate therefore first moves the value back to the first key,
+ * which the code calls waking the holder, and then watches the value. A leader that is still running resumes
+ * writing. If no write follows, the last renewal was before the move.
+ *
+ * Release 22ef7ed knows only the first key. If that key is missing, it concludes that the arbiter has lost
+ * its state and cannot vote. If both keys exist, the first one counts, because it was written by a leader
+ * that had a lease without the arbiter.
+ *
+ * These functions have no side effects. Only one exchange with the store may be in progress at a time:
  *
  *     read -> register_observed() -> register_judge() -> swap -> register_swapped(), answer
  *                                                 not swapped: register_observed(), judge again
@@ -27,46 +32,48 @@
 
 struct register_arbiter {
         bool there, seen;
-        int64_t revision;   /* of the key; 0: it is not there */
-        instant first_seen; /* since when it is there, or is not; has a vote, or has none */
+        int64_t revision;   /* of the key; 0: the key does not exist */
+        instant first_seen; /* since when the key's existence and `kept.voter` have been unchanged */
         struct witness_kept kept;
         uint32_t renewed_of;
-        uint64_t renewal;     /* another one each time; 0: none */
-        instant renewed;      /* when it was first seen */
-        bool quiet;           /* whoever renewed last goes on without writing */
-        instant woken;        /* when we last ended that */
-        uint32_t quiet_after; /* the user's: renewals in a row after which ours are quiet; 0: never */
+        uint64_t renewal;     /* a value that is unique to each renewal; 0: none */
+        instant renewed;      /* when this node first saw `renewal` */
+        bool quiet;           /* the value is in the quiet key, so its holder renews by reading */
+        instant woken;        /* when this node last moved the value out of the quiet key */
+        uint32_t quiet_after; /* set by the caller: renewals in a row before using the quiet key; 0: never */
         uint32_t in_a_row;
-        uint64_t ours;     /* the last renewal of our own, */
-        instant confirmed; /* and when that was asked which wrote or found it */
+        uint64_t ours;     /* this node's last `renewal` */
+        instant confirmed; /* time of the last request that wrote `ours` or found it unchanged */
         struct witness witness;
-        struct { /* what the swap under way writes */
+        struct { /* the values that the swap in progress writes */
                 uint32_t renewed_of;
                 uint64_t renewal;
                 bool quiet;
-                bool ours;     /* a renewal of our own, */
-                instant asked; /* asked for then */
+                bool ours;     /* the swap renews this node's lease */
+                instant asked; /* time of that request */
         } next;
 };
 
-/* What a reading that has just come back says. revision 0: neither key is there. `quiet`: only the quiet one
- * is. False if the value is none of ours: it is not judged by. */
+/* Records the result of a read that has just completed. `revision` is 0 if neither key exists, and `quiet`
+ * means that only the quiet key exists. Returns false if the value is not in haven's format; register_judge()
+ * must then not be called. */
 bool register_observed(struct register_arbiter *r, instant now, int64_t revision, bool quiet,
                        const uint8_t *bytes, size_t n);
 
 enum register_verdict {
-        REGISTER_ANSWER,    /* as it is */
-        REGISTER_SWAP,      /* once `bytes` stand in the first key, in place of revision r->revision, */
-        REGISTER_SWAP_QUIET /* or in the quiet one. The other key is gone then. */
+        REGISTER_ANSWER,    /* the answer is valid as it is */
+        REGISTER_SWAP,      /* the answer is valid once `bytes` have replaced r->revision, in the first key */
+        REGISTER_SWAP_QUIET /* the same, but in the quiet key; either swap deletes the other key */
 };
-/* Judges what was asked at `asked_at` by what was last observed. The answer points into `r`. `bytes` has room
- * for REGISTER_BYTES_MAX. */
+/* Decides a request that was made at `asked_at`, based on the last observed value. The answer points into
+ * `r`. `bytes` must have room for REGISTER_BYTES_MAX bytes. */
 enum register_verdict register_judge(struct register_arbiter *r, instant now, instant asked_at,
                                      const struct witness_question *q, struct witness_answer *ret_answer,
                                      uint8_t *bytes, size_t *ret_n);
-/* The swap was done; the key has this revision now. */
+/* Records that the swap has succeeded, and that the key now has this revision. */
 void register_swapped(struct register_arbiter *r, instant now, int64_t revision);
-/* The store refused the swap, or does not say what came of it. True if the lease is renewed all the same, by what
- * was read: `answer`, from register_judge(), says so then, and which document the store still has. */
+/* Handles a swap that the store has rejected, or whose outcome is unknown. Returns true if the preceding read
+ * has renewed the lease anyway. `answer`, which came from register_judge(), is then updated to name the
+ * version that the store still has. */
 bool register_unwritten(struct register_arbiter *r, instant now, instant asked_at,
                         const struct witness_question *q, struct witness_answer *answer);

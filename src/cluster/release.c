@@ -1,8 +1,13 @@
+/* The feature level that this release supports (docs/rules.md, rule 27). */
 #include "cluster/document.h"
 
-/* 1: the first release. 2 (FEATURE_COPIES): groups whose nodes each have a copy of their data. 3
- * (FEATURE_LOCKS): locks. 4 (FEATURE_MAINTENANCE): maintenance of one group, resource or node. 5 (FEATURE_MIGRATION): live
- * migration. 6 (FEATURE_DETACH): detached nodes. */
+/* The feature levels are:
+ *   1  the first release
+ *   2  FEATURE_COPIES: groups with replicated data
+ *   3  FEATURE_LOCKS: locks
+ *   4  FEATURE_MAINTENANCE: maintenance of one group, resource or node
+ *   5  FEATURE_MIGRATION: live migration
+ *   6  FEATURE_DETACH: detached nodes */
 uint8_t release_feature_level(void)
 {
         return FEATURE_NEWEST;

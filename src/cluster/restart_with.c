@@ -6,11 +6,11 @@
 #include "cluster/brain.h"
 #include "cluster/policies.h"
 
-/* The node and the assignment under which a provider with a single owner serves. */
+/* The node and the epoch in which a provider with a single owner is running. */
 struct service {
-        uint8_t node; /* NODE_NONE: it has no owner */
+        uint8_t node; /* NODE_NONE: the provider has no owner */
         struct epoch epoch;
-        bool moving; /* its previous owner is about to stop it */
+        bool moving; /* `node` is about to stop the provider for a switchover */
 };
 
 static bool is_restarting(const struct hold *h)
@@ -18,8 +18,9 @@ static bool is_restarting(const struct hold *h)
         return h->state == HOLD_STARTED && h->start_failed;
 }
 
-/* The target of a switchover may still decline, so the old owner serves until the target is ready. A target that this node
- * cannot hear counts as ready; otherwise the old owner would wait for this node's dependents forever. */
+/* Returns where the provider is running. The target of a switchover may still decline, so the old owner
+ * counts until the target is ready. A target that this node cannot reach counts as ready; otherwise the old
+ * owner would wait for this node's dependents forever. */
 static struct service service_of(const struct cluster *c, uint8_t provider)
 {
         const struct assignment *a =
@@ -39,8 +40,8 @@ static struct service service_of(const struct cluster *c, uint8_t provider)
                                         !peer_present(c, a->owner) || (current && target.state == HOLD_WARM)};
 }
 
-/* Whether the node reports that its instance is down or restarting. A new haven-core reports HOLD_STARTING for a group that
- * has kept running, so that state proves nothing. */
+/* Returns whether the node reports that its instance is down or restarting. A new haven-core reports
+ * HOLD_STARTING for a group that has kept running, so that state proves nothing. */
 static bool is_down_on(const struct cluster *c, uint8_t node, uint8_t provider)
 {
         struct hold h = hold_on(c, node, provider);
@@ -101,7 +102,7 @@ static bool is_moving_away(const struct cluster *c, uint8_t g)
         return a && a->from != NODE_NONE && is_self(c, a->from);
 }
 
-/* Why this node must stop the running group, or NULL. */
+/* Returns why this node must stop the running group, or NULL. */
 static const char *restart_reason(struct cluster *c, uint8_t g)
 {
         struct providers *known = &c->tenure[g].providers;
@@ -120,8 +121,9 @@ static const char *restart_reason(struct cluster *c, uint8_t g)
                         return "a group that it depends on is moving to another node (setting 'restart-with')";
         }
         struct providers now = restart_with_providers(c, g);
-        if (now.groups !=
-            known->groups) /* a reload has changed the setting, or this haven-core has adopted the group */
+        /* The set of providers differs if a reload has changed the setting, or if this haven-core has adopted
+         * the group. */
+        if (now.groups != known->groups)
                 *known = now;
         return now.epochs == known->epochs
                        ? NULL
@@ -136,7 +138,8 @@ void restart_with_settle(struct cluster *c, uint8_t g)
                 tenure_stop(c, g, why);
 }
 
-/* Whether a dependent is in one of the `states` (a mask). Nodes with another configuration might lack the setting. */
+/* Returns whether a dependent is in one of the `states` (a mask). Nodes with a different configuration are
+ * skipped, because they might lack the setting. */
 static bool has_dependent_in(const struct cluster *c, uint8_t provider, unsigned states)
 {
         for (uint8_t g = 0; g < c->settings->group_count; g++) {

@@ -1,10 +1,15 @@
-/* What goes out. One message says all that its sender is; it leaves when something changed, when it is asked
- * for, and otherwise once a heartbeat.
+/* Builds outgoing messages, and decides when to send them. Each message carries the complete state of its
+ * sender. A message is sent when something has changed or a reply is due, and otherwise once per heartbeat
+ * interval.
  *
- * In peace a round costs three messages a pair: the leader's beat, the follower's answer at once, the
- * leader's grant at once. A follower's answer is its heartbeat to the leader, so it beats only if the leader
- * does not. Where leases do not outlast two heartbeats, the leader repeats a beat that is not answered, and the follower an
- * answer that brings no grant, as soon as that is noticed (timing.h, `again`). */
+ * In normal operation, the leader and each follower exchange three messages per interval: the leader's
+ * heartbeat, the follower's immediate acknowledgment, and the leader's immediate grant. The acknowledgment
+ * serves as the follower's heartbeat, so a follower sends to the leader on its own only if the leader's
+ * heartbeat is missing.
+ *
+ * If leases are shorter than two heartbeat intervals, lost messages are retransmitted (`again` in timing.h).
+ * The leader repeats a heartbeat that is not acknowledged, and a follower repeats an acknowledgment that is
+ * not followed by a grant. */
 #include "cluster/brain.h"
 
 #include <assert.h>
@@ -15,7 +20,7 @@ static bool follows(const struct cluster *c, uint8_t node)
         return c->role == ROLE_FOLLOWER && c->leader == node;
 }
 
-/* What we asked of it, as leader or follower, has not come back: it is asked again. */
+/* Retransmits a heartbeat or an acknowledgment whose reply is overdue. */
 static void repeat(struct cluster *c, uint8_t node)
 {
         struct peer *p = &c->peer[node];
@@ -51,24 +56,26 @@ instant speak_due(const struct cluster *c)
         for (uint8_t i = 0; i < c->settings->node_count; i++)
                 if (!is_self(c, i) && !(c->settings->vacant & 1ULL << i))
                         due = instant_min(due, instant_min(c->peer[i].beat_due, c->peer[i].again_due));
-        /* alone, the lease is renewed by the clock */
+        /* Wake up even without peers, because a single node renews its lease in each step. */
         return instant_min(due, instant_add(c->stepped, c->timing.heartbeat));
 }
 
-/* Whether it answers us as its leader, or has yet to learn that we are. */
+/* Returns whether the node has recently acknowledged this leader, or has not had time to learn of the
+ * election yet. */
 static bool answers(const struct cluster *c, uint8_t node, instant now)
 {
         return span_between(instant_max(c->peer[node].answered, c->elected), now).us < c->timing.dead.us;
 }
 
-/* How often it hears from us if nothing else makes us speak. */
+/* Returns the interval between messages to the node when nothing else triggers one. */
 static span pace_to(const struct cluster *c, uint8_t to, instant now)
 {
         const struct timing *t = &c->timing;
 
         if (c->role == ROLE_CANDIDATE)
                 return t->again;
-        if (follows(c, to)) /* its beats come first */
+        /* Wait for longer than one interval, so that the leader's heartbeat comes first. */
+        if (follows(c, to))
                 return span_min(span_us(t->heartbeat.us * 3 / 2),
                                 c->valid ? span_add(t->heartbeat, span_times(t->again, 2))
                                          : span_times(t->apart, 2));
@@ -81,8 +88,9 @@ static void next_beat(struct cluster *c, instant now, uint8_t to)
 {
         struct peer *p = &c->peer[to];
 
-        /* After a grant, or one that was repeated, the next comes when it would have: all hear us at the same time, so
-         * that nobody refuses whom another elects in our place. */
+        /* A grant or a retransmission does not shift the leader's next heartbeat. All followers thus hear the
+         * leader at the same time, and their election timeouts expire together. Otherwise one of them could
+         * refuse to vote for the leader's successor. */
         if (c->role == ROLE_LEADER && (!p->beat || (!c->changed && instant_before(now, p->beat_due))))
                 return;
         span heartbeat = pace_to(c, to, now);
@@ -131,21 +139,23 @@ static void say_grant(struct cluster *c, instant now, uint8_t to, struct grant *
         if (c->role != ROLE_LEADER || length.us <= 0 || p->answered.us == 0 || !peer_counts(c, to) ||
             p->is.term != c->state.term)
                 return;
-        /* our newest document, committed or not: it may give to another what the peer's gives to it, and was
-         * made after every lease under that was over (rule 10) */
+        /* The grant names the newest version, even if it is not committed (rule 10). That version may
+         * reassign a group that the peer's version still assigns to the peer, and it was created after all
+         * leases under the older version had expired. */
         *g = (struct grant){.present = true,
                             .seq = p->proven_seq,
                             .length = length,
                             .version = c->state.document.version};
-        /* it counts from when it sent what we answer, which is before we heard that: beats to a silent node
-         * add nothing to what it has */
+        /* The peer measures the lease from when it sent its message, which was before that message arrived
+         * here. Further heartbeats to a silent node therefore do not extend its lease. */
         p->granted_until =
                 instant_max(p->granted_until,
                             instant_add(p->heard, span_us(length.us + length.us * 2 * DRIFT_PERCENT / 100)));
 }
 
-/* After a split under a weak arbiter: while a node holds what our document owes it, the document is being
- * mended (govern.c, heal) and would only make it let go. */
+/* Returns whether the replicated state must be withheld from the node. After a network partition with a weak
+ * arbiter, the node may still run a group for which it has a debt. heal() in govern.c is about to return that
+ * group to the node, and the current version would make the node stop it. */
 static bool document_would_harm(const struct cluster *c, uint8_t to)
 {
         if (arbiter_kind(c) != CLUSTER_ARBITER_WEAK)
@@ -241,7 +251,8 @@ void speak_answered(const struct cluster *c, struct peer *p, const struct sent *
                 p->way = span_between(s->at, c->now);
 }
 
-/* One that is silent for longer than leases last is not asked more often than others. */
+/* Schedules a retransmission in case the message gets no reply. There is none if the peer has been silent for
+ * longer than a lease lasts. */
 static void expect_answer(struct cluster *c, instant now, uint8_t to, const struct message *m)
 {
         struct peer *p = &c->peer[to];

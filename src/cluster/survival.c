@@ -1,4 +1,4 @@
-/* What the cluster can bear right now, for people. */
+/* Computes and describes, for `haven status`, how many more failures the quorum can tolerate. */
 #include "cluster/brain.h"
 
 #include "base/text.h"
@@ -16,7 +16,7 @@ static bool counts(const struct cluster *c, uint8_t node, instant now)
                span_between(p->heard, now).us < c->timing.dead.us;
 }
 
-/* Names that do not fit are left out. */
+/* Adds a name to the list of offline voters, unless it does not fit. */
 static void add_absent(struct survival *s, const char *name)
 {
         size_t n = strlen(s->absent);
@@ -42,7 +42,8 @@ static void count_nodes(const struct cluster *c, uint64_t set, instant now, stru
         }
 }
 
-/* It is looked at once a second; two looks in vain and it is gone. */
+/* Returns whether a strong arbiter's vote is available. The arbiter is checked about once a second, and
+ * counts as unavailable after two missed checks. */
 static bool arbiter_present(const struct cluster *c, instant now)
 {
         span patience = span_max(span_s(3), span_times(c->timing.dead, 2));
@@ -51,8 +52,9 @@ static bool arbiter_present(const struct cluster *c, instant now)
                span_between(c->arbiter.answered, now).us < patience.us;
 }
 
-/* A weak arbiter votes for any node that asks, in place of half of the nodes. That assumption is dropped if this node has
- * no leader and no lease, and either was refused or has waited for longer than a failover takes. */
+/* Returns whether to count a weak arbiter's vote. A weak arbiter votes for any node that asks, in place of
+ * half of the nodes. That assumption is dropped if this node has no leader and no lease, and either was
+ * refused or has waited for longer than a failover takes. */
 static bool weak_vote_expected(const struct cluster *c, instant now)
 {
         instant since = instant_max(c->promise.lease_end, c->started);

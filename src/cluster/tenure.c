@@ -1,10 +1,11 @@
-/* What this node runs: each group from the first warm service to the last release.
+/* Starts and stops groups on this node, as the replicated state and the node's lease require. Each group goes
+ * through these states (enum hold_state):
  *
  *     NONE -> WARM -> STARTING -> STARTED -> STOPPING -> NONE
- *                                    |-> FAILED --^ |-> STUCK (a stop failed; tried again)
+ *                                    |-> FAILED --^ |-> STUCK (a stop failed, and is retried)
  *
- * An epoch is sealed before its stop begins and is never started again (rule 12). Without a lease nothing
- * exclusive is held, whatever the document says. */
+ * An epoch is sealed before its stop begins, and is never started again (rule 12). Without a lease, the node
+ * holds no exclusive resources, whatever the replicated state says. */
 #include "cluster/brain.h"
 #include "cluster/migration.h"
 #include "cluster/policies.h"
@@ -14,7 +15,7 @@
 #include <assert.h>
 #include <string.h>
 
-#define STUCK_RETRY_S 10 /* a failed stop is tried again: a person may have mended it meanwhile */
+#define STUCK_RETRY_S 10 /* an operator may have fixed the cause of a failed stop by then */
 
 static const char *name_of(const struct cluster *c, uint8_t g)
 {
@@ -28,7 +29,7 @@ static bool have_lease(const struct cluster *c)
 
 #define TO(hold) (1U << (hold))
 
-/* What may follow each state. Nothing leads back from a stop but its end (rules 12 and 18). */
+/* The permitted state transitions. Once a stop has begun, it can only complete (rules 12 and 18). */
 static const unsigned next_holds[] = {
         [HOLD_NONE] = TO(HOLD_WARM) | TO(HOLD_STARTING),
         [HOLD_WARM] = TO(HOLD_WARM) | TO(HOLD_STARTING) | TO(HOLD_STOPPING) | TO(HOLD_STUCK) | TO(HOLD_NONE),
@@ -47,7 +48,7 @@ static void set_hold(struct cluster *c, uint8_t g, enum hold_state hold)
         c->changed = true;
 }
 
-/* The other groups that have copies and must run on the same node. */
+/* Returns the other groups that have replicated data and must run on the same node. */
 static uint64_t databases_with(const struct cluster *c, uint8_t g)
 {
         uint64_t found = 0;
@@ -57,7 +58,8 @@ static uint64_t databases_with(const struct cluster *c, uint8_t g)
         return found;
 }
 
-/* A group is not ready for a switchover before its database is. */
+/* Returns whether the target of a switchover is not ready yet. A group is not ready before its database
+ * is. */
 static bool is_warming(const struct cluster *c, uint8_t g)
 {
         for (uint64_t left = databases_with(c, g) | 1ULL << g; left; left &= left - 1) {
@@ -69,7 +71,7 @@ static bool is_warming(const struct cluster *c, uint8_t g)
         return false;
 }
 
-/* Rule 16: the old owner can keep the group. */
+/* Returns whether this node declines a switchover, so that the old owner keeps the group (rule 16). */
 static bool declines(const struct cluster *c, uint8_t g)
 {
         for (uint64_t left = databases_with(c, g) | 1ULL << g; left; left &= left - 1) {
@@ -80,6 +82,8 @@ static bool declines(const struct cluster *c, uint8_t g)
         return false;
 }
 
+/* Returns this node's report on the group. A warm part that is not ready, or is only stopping, is reported as
+ * HOLD_NONE. */
 struct hold tenure_hold(const struct cluster *c, uint8_t g)
 {
         const struct tenure *t = &c->tenure[g];
@@ -111,7 +115,7 @@ void tenure_stop(struct cluster *c, uint8_t g, const char *why)
         struct tenure *t = &c->tenure[g];
 
         seal(t, t->epoch);
-        /* a warm part alone is not exclusive: nothing to be waited for by others */
+        /* The warm part is not exclusive, so other nodes need not wait for it to stop. */
         t->released = t->hold == HOLD_WARM;
         note(c, NOTE_TRACE, CODE_NONE, name_of(c, g), "stopping the group: %s", why);
         t->stop_why = why;
@@ -130,7 +134,7 @@ void lease_expire(struct cluster *c)
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
                 enum hold_state hold = c->tenure[g].hold;
                 if (c->settings->group[g].everywhere)
-                        continue; /* nothing of it is exclusive */
+                        continue; /* No part of the group is exclusive. */
                 if (hold != HOLD_WARM && hold != HOLD_STARTING && hold != HOLD_STARTED && hold != HOLD_FAILED)
                         continue;
                 if (!told)
@@ -143,11 +147,11 @@ void lease_expire(struct cluster *c)
         }
 }
 
-/* --- what the document says of us --- */
+/* --- This node's assignments in the replicated state --- */
 
 struct claim {
-        bool owner; /* the group is ours under `epoch` */
-        bool from;  /* ours until the owner is ready to take it */
+        bool owner; /* this node is the owner under `epoch` */
+        bool from;  /* this node keeps the group until the new owner is ready */
         struct epoch epoch;
 };
 
@@ -170,15 +174,16 @@ static bool gives(struct claim claim, struct epoch epoch)
         return (claim.owner || claim.from) && epoch_equal(claim.epoch, epoch);
 }
 
-/* Rule 10: what the newest document does not give is let go. The newest committed one then gives it too: what
- * is held was started under one that was committed and gave it, and each that was committed since was the
- * newest before. */
+/* Returns whether the newest version still assigns the running epoch to this node (rule 10). The committed
+ * version needs no check. The group was started under a committed version that assigned it, and every version
+ * that was committed since was checked while it was the newest. */
 static bool may_hold(const struct cluster *c, uint8_t g)
 {
         return gives(claim_of(c, &c->state.document, g), c->tenure[g].epoch);
 }
 
-/* The epoch to start, if both documents give it and it is not over yet. */
+/* Returns true, with the epoch, if both the newest and the committed version assign the group to this node
+ * under an epoch that is not sealed. */
 static bool to_start(const struct cluster *c, uint8_t g, struct epoch *ret_epoch)
 {
         struct claim newest = claim_of(c, &c->state.document, g);
@@ -195,8 +200,9 @@ static bool waits_for_release(const struct cluster *c, uint8_t g, const struct a
         return a && a->from != NODE_NONE && !peer_released(c, a->from, g, BOOT_ANY, a->from_epoch);
 }
 
-/* Rules 11, 14, 15: what must have let go before the exclusive part may start here. That a silent old owner
- * is waited for no more counts when it is committed: another may lead by now, and renew its lease. */
+/* Returns why the exclusive part must not start here yet, or NULL (rules 11, 14 and 15). The decision to stop
+ * waiting for a silent old owner counts only when it is committed. Until then, another node may have become
+ * the leader, and may renew the old owner's lease. */
 static const char *start_obstacle(struct cluster *c, uint8_t g, const struct assignment *a)
 {
         const struct cluster_group *group = &c->settings->group[g];
@@ -213,7 +219,8 @@ static const char *start_obstacle(struct cluster *c, uint8_t g, const struct ass
                 return "this node's copy of the data is not in sync"; /* K3 */
         if (c->tenure[g].unmanaged_on_disk)
                 return "this node has not saved the end of the group's maintenance yet"; /* rule 13 */
-        /* under a weak arbiter the user may accept that the silent peer's release is presumed */
+        /* With a weak arbiter, `accept-split` allows the assumption that a silent peer has stopped the
+         * group. */
         bool presumed = arbiter_kind(c) == CLUSTER_ARBITER_WEAK && group->accept_split;
         if (a->debt_count != 0 && group->data && !presumed)
                 return "the previously active node has not confirmed that it stopped the group";
@@ -226,7 +233,7 @@ static void tell_blocked(struct cluster *c, uint8_t g, const struct assignment *
 {
         char advice[NOTE_TEXT];
 
-        /* what the leader is about to commit needs no person */
+        /* A version that is about to be committed may resolve the problem without an operator. */
         if (a->debt_count == 0 || c->care[g].blocked_told ||
             !version_equal(c->committed.version, c->state.document.version))
                 return;
@@ -237,9 +244,10 @@ static void tell_blocked(struct cluster *c, uint8_t g, const struct assignment *
              advice);
 }
 
-/* Rule 29: where the kernel has no lease gate, the address of an owner that stands still whole ends with its
- * lifetime there, later than the lease. That the lease was over is what the taking waited for; we count from
- * when we learned of it. */
+/* Returns whether the start must wait for `ungated-wait` (rule 29). Without the eBPF lease filter, an owner
+ * on which all of haven hangs keeps a virtual IP until the address lifetime expires, which is later than its
+ * lease. The leader waited only for the lease, so this wait counts from when this node learned of the
+ * failover. */
 static bool lifetime_runs(struct cluster *c, uint8_t g, const struct assignment *a)
 {
         struct care *care = &c->care[g];
@@ -261,11 +269,12 @@ static void start(struct cluster *c, uint8_t g, const struct assignment *a)
         struct tenure *t = &c->tenure[g];
         const char *obstacle = start_obstacle(c, g, a);
 
-        /* whoever is there and hands it over needs no person */
+        /* No operator is needed if the old owner is online and is handing the group over. */
         if (obstacle && (a->from == NODE_NONE || !peer_present(c, a->from)))
                 tell_blocked(c, g, a, obstacle);
         if (obstacle || waits_for(c, g) || waits_for_storage(c, g) || lifetime_runs(c, g, a)) {
-                /* whoever waits for itself to let go has to hold nothing: being ready is too much */
+                /* A node that is the source of its own move must report HOLD_NONE, so it must not start the
+                 * warm part. */
                 if (t->hold == HOLD_NONE && a->from != NODE_NONE && !is_self(c, a->from)) {
                         t->warm_ready = false;
                         set_hold(c, g, HOLD_WARM);
@@ -286,8 +295,8 @@ static void start(struct cluster *c, uint8_t g, const struct assignment *a)
         t->migration.phase = MIGRATION_NONE;
         set_hold(c, g, HOLD_STARTING);
         copies_begin(c, g);
-        /* but for a handover, whose old owner said that it let go, the network is asked first: a stranger may
-         * have it */
+        /* Probe the addresses first, because another host may be using them. This is unnecessary in a
+         * switchover whose old owner has confirmed its stop. */
         act(c, ACTION_START, g, t->epoch, !handed_over);
 }
 
@@ -303,7 +312,7 @@ void tenure_start(struct cluster *c, uint8_t g, struct epoch epoch)
         act(c, ACTION_START, g, epoch, false);
 }
 
-/* Whether the node that is to take the group from us is ready to, or has it already. */
+/* Returns whether the node that takes over the group from this node is ready for it, or already has it. */
 static bool taker_is_ready(const struct cluster *c, const struct assignment *a, uint8_t g)
 {
         if (a->owner == NODE_NONE)
@@ -374,7 +383,8 @@ void tenure_stop_again(struct cluster *c, uint8_t g)
         act(c, ACTION_STOP, g, t->epoch, false);
 }
 
-/* What this node owes keeps it from starting, and it is paid by holding nothing: being ready is too much. */
+/* Returns whether this node has a debt for the group. The debt blocks the start, and is cleared only when the
+ * node reports HOLD_NONE, so even the warm part must stop. */
 static bool owes_itself(const struct cluster *c, const struct assignment *a)
 {
         for (uint8_t i = 0; i < a->debt_count; i++)
@@ -383,7 +393,8 @@ static bool owes_itself(const struct cluster *c, const struct assignment *a)
         return false;
 }
 
-/* A node's `refused` is cleared by its next attempt, but the status must name the cause during the retries too. */
+/* Remembers an address conflict. A node's next attempt clears `refused`, but the status must name the cause
+ * during the retries too. */
 static void track_conflict(struct cluster *c, uint8_t g, const struct assignment *a)
 {
         struct tenure *t = &c->tenure[g];
@@ -487,7 +498,7 @@ void tenure_settle(struct cluster *c)
                 migration_settle(c, g);
         ask_for_stops(c);
         if (!self_arranged(c, &c->state.document))
-                return; /* what it says is of others */
+                return; /* This node's index means another node in the replicated state. */
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
                 if (is_lock(c, g))
                         lock_settle(c, g);
@@ -499,7 +510,7 @@ void tenure_settle(struct cluster *c)
         }
 }
 
-/* --- what the edge reports --- */
+/* --- Events from haven-core --- */
 
 static void end(struct cluster *c, uint8_t g)
 {
@@ -536,7 +547,8 @@ static void on_not_started(struct cluster *c, uint8_t g, const struct cluster_ev
         end(c, g);
         t->refused = refused;
         t->conflict = refused;
-        /* what runs everywhere and had ended while no core looked is started again, not given up */
+        /* An `everywhere` group that stopped while no haven-core was running is started again, and does not
+         * count as failed. */
         t->start_failed = !refused && !(t->adopted && c->settings->group[g].everywhere);
 }
 
@@ -563,7 +575,8 @@ static void on_fit(struct cluster *c, uint8_t g, const struct cluster_event *eve
                      : " now");
 }
 
-/* K5: what the engine has left is over, and for nobody a reason to keep the group from this node. */
+/* Stops the group because its primary has exited, or because its lock was released. The epoch ends, but no
+ * failure is recorded for this node (K5). */
 static void on_ended(struct cluster *c, uint8_t g, const char *text)
 {
         if (is_lock(c, g)) {
@@ -622,8 +635,9 @@ void tenure_event(struct cluster *c, const struct cluster_event *event)
                 return;
         struct tenure *t = &c->tenure[g];
         if (!expected(t, event))
-                return; /* overtaken: e.g. STARTED arrives after the stop was ordered; the stop's end follows
-                         */
+                /* The event is outdated, such as STARTED after a stop was requested. The result of the stop
+                 * follows. */
+                return;
         if (event->kind == CLUSTER_EV_START_FAILED || event->kind == CLUSTER_EV_FAILED)
                 text_copy(t->failure, sizeof(t->failure), text);
         switch (event->kind) {
@@ -632,7 +646,7 @@ void tenure_event(struct cluster *c, const struct cluster_event *event)
                 set_hold(c, g, HOLD_WARM);
                 break;
         case CLUSTER_EV_STARTED:
-                /* what the core before us ran was never stopped */
+                /* An adopted group was never stopped, so do not report a start. */
                 if (t->adopted)
                         note(c, NOTE_TRACE, CODE_NONE, name_of(c, g),
                              "kept running on %s while haven-core restarted",

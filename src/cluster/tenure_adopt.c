@@ -1,4 +1,5 @@
-/* What a new haven-core takes over from the one before. */
+/* Restores the state of the groups when haven-core starts, from what the previous haven-core left in shared
+ * memory. */
 #include "cluster/brain.h"
 #include "cluster/migration.h"
 
@@ -10,12 +11,13 @@ static bool known_to_this_boot(const struct cluster *c, uint32_t group)
         return false;
 }
 
-/* A restarted core goes on with what the ledger says (rules 5 and 18): what was held is adopted, what was
- * being let go is let go. */
+/* Continues from the shared memory state (rules 5 and 18): adopts the groups that were running, and completes
+ * the stops that had begun. */
 void tenure_adopt(struct cluster *c)
 {
-        /* our word counts as release of all that earlier boots held (rule 13), so whatever they may have left
-         * is stopped before it is given: by the first core, or by the first whose file names it */
+        /* A report from this boot counts as a release of everything that earlier boots held (rule 13).
+         * Leftover resources must therefore be stopped before the group can be assigned. The first haven-core
+         * whose configuration has the group does this. */
         for (uint8_t g = 0; g < c->settings->group_count; g++)
                 if (!known_to_this_boot(c, c->settings->group[g].id)) {
                         c->tenure[g] = tenure_unknown(c, &c->settings->group[g]);

@@ -1,28 +1,30 @@
+/* Derives and validates the durations of the cluster protocol (timing.h). */
 #include "cluster/timing.h"
 
-#define REPEAT_LEAST                                                                                         \
-        span_ms(5) /* less is shorter than a way through a network, or a moment without a processor */
+/* The shortest retransmission interval. A shorter one could expire during an ordinary network or scheduling
+ * delay. */
+#define REPEAT_LEAST span_ms(5)
 
-/* x / (1 + rho): what a span counted by a fast clock is worth at least. */
+/* Returns x / (1 + rho), the least true time that has passed when a fast clock has counted `x`. */
 static span shrunk(span x)
 {
         return span_us(x.us * 100 / (100 + DRIFT_PERCENT));
 }
 
-/* x (1 + rho) / (1 - rho): waiting so long by the fastest clock is at least x by the slowest. */
+/* Rounds up, so that waiting this long on the fastest clock is at least `x` on the slowest. */
 span timing_stretched(span x)
 {
         return span_us((x.us * (100 + DRIFT_PERCENT) + 99 - DRIFT_PERCENT) / (100 - DRIFT_PERCENT));
 }
 
-/* L / (1 - rho) + M <= D / (1 + rho), solved for L */
+/* Solves L / (1 - rho) + M <= D / (1 + rho) for L. */
 static span lease_within(span dead, span margin)
 {
         return span_us(span_sub(shrunk(dead), margin).us * (100 - DRIFT_PERCENT) / 100);
 }
 
-/* Between the beat that is not answered and the end of the leases: it is repeated; then an arbiter is asked, or another
- * node elected, which has the rest of the time. */
+/* Divides up the time between an unanswered heartbeat and the end of the leases. The heartbeat is
+ * retransmitted first. The remaining time is for asking the arbiter or for electing another leader. */
 static void ask_again(struct timing *t)
 {
         span rest = span_sub(t->lease, t->heartbeat);
@@ -40,11 +42,11 @@ struct timing timing_derive(span heartbeat, span dead)
 
         t.margin = span_us(dead.us / 10);
         t.lease = lease_within(dead, t.margin);
-        /* 2.2 H, but early enough that a new leader renews leases before they end */
+        /* Use 2.2 H, or less if a new leader could otherwise not renew the leases before they expire. */
         t.election =
                 span_min(span_us(heartbeat.us * 22 / 10), span_sub(t.lease, span_us(heartbeat.us * 6 / 10)));
         t.stagger = span_us(heartbeat.us / 5);
-        /* 2.5 H, but early enough that an answer within one H still renews the lease */
+        /* Use 2.5 H, or less if a reply within one H could otherwise not renew the lease in time. */
         t.arbiter_after = span_min(span_us(heartbeat.us * 5 / 2), span_sub(t.lease, heartbeat));
         if (t.lease.us < heartbeat.us * 2)
                 ask_again(&t);
@@ -66,15 +68,16 @@ bool timing_asks(const struct timing *t)
 bool timing_check(const struct timing *t)
 {
         span lease_true = span_us(t->lease.us * 100 / (100 - DRIFT_PERCENT));
-        /* for others to be elected, and for the arbiter to answer */
+        /* The time that an election needs, and the time that the arbiter needs to reply. */
         span elects = span_us(timing_asks(t) ? t->again.us * 3 : t->heartbeat.us / 2);
         span answers = timing_asks(t) ? span_times(t->again, 3) : t->heartbeat;
 
-        return t->heartbeat.us > 0 && span_add(lease_true, t->margin).us <= shrunk(t->dead).us && /* safety */
+        /* a lease ends before a failover begins */
+        return t->heartbeat.us > 0 && span_add(lease_true, t->margin).us <= shrunk(t->dead).us &&
                t->again.us >= REPEAT_LEAST.us &&
-               t->lease.us >= t->heartbeat.us + t->again.us &&  /* one lost round survived */
-               t->election.us + elects.us <= t->lease.us &&     /* no blink when the leader dies */
-               t->arbiter_after.us + answers.us <= t->lease.us; /* the arbiter answers in time */
+               t->lease.us >= t->heartbeat.us + t->again.us &&  /* a lease survives one lost message */
+               t->election.us + elects.us <= t->lease.us &&     /* groups survive the failure of the leader */
+               t->arbiter_after.us + answers.us <= t->lease.us; /* the arbiter replies in time */
 }
 
 struct timing timing_between(span heartbeat, span dead, span lease_dead)

@@ -1,51 +1,53 @@
-/* timing.h - every duration of the safety argument, derived from two that the user gives.
+/* The durations of the cluster protocol, all derived from two settings: the heartbeat interval (`heartbeat`,
+ * H) and the failure timeout (`dead`, D).
  *
- * The user says how often nodes speak (heartbeat, H) and after which silence one is dead (dead, D). All else
- * follows here, beside the inequality of safety.md ("Durations") that it has to satisfy; timing_check()
- * states them as code. Clocks are never compared across nodes: only their rates matter, apart by at most
- * DRIFT. */
+ * The durations must satisfy the inequalities in docs/safety.md ("Durations"), which timing_check()
+ * implements. Clock readings of different nodes are never compared. Only the rates of the clocks matter, and
+ * each may be wrong by at most DRIFT_PERCENT. */
 #pragma once
 
 #include "base/instant.h"
 
 #include <stdbool.h>
 
-#define DRIFT_PERCENT                                                                                        \
-        1 /* of any clock against true time; crystals are a hundred times better, guests are not */
+/* The maximum error of a clock's rate, called rho. Crystal oscillators are a hundred times better, but the
+ * clocks of virtual machines are not. */
+#define DRIFT_PERCENT 1
 
 struct timing {
-        span heartbeat; /* H */
-        span dead;      /* D: silence after which a node's promises are over */
-        span lease;     /* L: how long a lease lasts, from when it was asked for */
-        span margin;    /* M: to let go of everything once the lease is over */
-        span election;  /* E: silence of a leader after which another may be elected */
-        span stagger;   /* S: between candidates of neighbouring rank */
-        span again; /* R: so soon a message is repeated whose answer does not come; H: with the next beat */
-        span apart; /* how often those speak who do not answer each other */
-        span arbiter_after;   /* silence after which the arbiter is asked to stand in for a voter */
-        span wait;            /* D as waited by another clock */
-        span failback_settle; /* how long a node must have been well before groups return to it */
+        span heartbeat;       /* H: heartbeat interval */
+        span dead;            /* D: failure timeout, after which a silent node's promises have expired */
+        span lease;           /* L: lease duration, measured from when the lease was requested */
+        span margin;          /* M: time for releasing all resources after the lease has expired */
+        span election;        /* E: how long a leader must be silent before another may be elected */
+        span stagger;         /* S: delay between candidates with consecutive node indices */
+        span again;           /* R: retransmission interval; equal to H if there is no retransmission */
+        span apart;           /* message interval between nodes that do not acknowledge each other */
+        span arbiter_after;   /* how long a voter must be silent before the arbiter replaces it */
+        span wait;            /* D plus the allowance for clock drift */
+        span failback_settle; /* how long a node must have been healthy before groups return to it */
 };
 
-/* Derives all from `heartbeat` and `dead`. Where leases do not outlast two heartbeats, what is lost is asked for again
- * at once: `dead` is hardly longer than a heartbeat then. */
+/* Derives all durations from `heartbeat` and `dead`. If `dead` is so short that a lease lasts for less than
+ * two heartbeat intervals, the result enables retransmission of lost messages. */
 struct timing timing_derive(span heartbeat, span dead);
 
-/* While `dead` changes: leases as of `lease_dead` <= dead, everything that waits for leases to end as of
- * `dead`.
- */
+/* Returns the timing during a change of `dead`. Leases are derived from `lease_dead`, which is at most
+ * `dead`, and all waits for leases to expire are derived from `dead`. */
 struct timing timing_between(span heartbeat, span dead, span lease_dead);
-/* Whether timing_check() holds for it, and it is of this world: an hour at most. */
+/* Returns whether the resulting timing passes timing_check(), and `dead` is at most an hour. */
 bool timing_possible(span heartbeat, span dead, span lease_dead);
 
-/* An arbiter may have a D of its own, for it is slower than the nodes (a disk whose paths fail over): how
- * long a lease that it renewed lasts, no shorter than the nodes'. 0: it has none. */
+/* Returns the duration of a lease that the arbiter has renewed, which is at least the normal lease duration.
+ * A slow arbiter, such as a disk whose paths can fail over, has its own failure timeout `arbiter_dead`; 0
+ * means that it has none. */
 span timing_arbiter_lease(const struct timing *t, span arbiter_dead);
 
-/* x(1+rho)/(1-rho): who waits so long by its clock has waited `x` by any other. */
+/* Returns x(1+rho)/(1-rho). When this much time has passed on one clock, at least `x` has passed on every
+ * other clock. */
 span timing_stretched(span x);
 
-/* Whether nodes repeat what is not answered, before the next beat is due. */
+/* Returns whether nodes retransmit unanswered messages before the next heartbeat is due. */
 bool timing_asks(const struct timing *t);
-/* Whether the inequalities hold. */
+/* Returns whether the inequalities in docs/safety.md hold. */
 bool timing_check(const struct timing *t);

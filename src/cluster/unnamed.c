@@ -1,11 +1,12 @@
-/* Groups that our configuration does not name, but our ledger does: the file was changed while they ran, and
- * the core that ran them ended. We cannot stop what we cannot name, and must not forget it either: nobody
- * would ever let go of it while others take it for free.
+/* Groups that are in shared memory but not in the configuration. This happens if a group is removed from the
+ * file while it is running, and haven-core then restarts. This node cannot stop a group that it has no
+ * configuration for. It must not forget the group either, or the group would keep running here while other
+ * nodes consider it stopped.
  *
- * So while one of them is held this node takes no more leases. When the one it has is over, the supervisor
- * lets go of everything by the ledger, and ends this core; the next one finds nothing of it held and says
- * that it is released, so that others may have it (rule 17). What was sealed stays sealed for when the file
- * names the group again (rule 12). */
+ * While such a group is held, this node therefore accepts no more leases. When the current lease expires, the
+ * supervisor releases all resources that are listed in shared memory, and ends this haven-core. The next
+ * haven-core finds that the group is not held, and reports it as released, so that other nodes may start it
+ * (rule 17). Sealed epochs stay sealed in case the group is configured again (rule 12). */
 #include "cluster/brain.h"
 
 #include <assert.h>

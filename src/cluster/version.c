@@ -1,3 +1,4 @@
+/* Encodes and decodes a version of the replicated state: term u32, author u8, n u32. */
 #include "cluster/version.h"
 
 void version_put(struct writer *w, struct version v)

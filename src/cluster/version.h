@@ -1,9 +1,9 @@
-/* version.h - a document's version as it stands on the wire and in every file: nine bytes. */
+/* The nine-byte encoding of a version of the replicated state, as used in packets and in all files. */
 #pragma once
 
 #include "base/bytes.h"
 #include "cluster/document.h"
 
 void version_put(struct writer *w, struct version v);
-/* Whether there is such an author is the caller's to ask. */
+/* Reads a version. The caller must check that `author` is a valid node index. */
 struct version version_get(struct reader *r);

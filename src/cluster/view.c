@@ -1,4 +1,5 @@
-/* What is known, for people. */
+/* Read-only queries of the state machine (cluster.h), including the states and explanations that `haven
+ * status` shows. */
 #include "cluster/brain.h"
 #include "cluster/migration.h"
 #include "cluster/policies.h"
@@ -78,7 +79,9 @@ static bool present(const struct cluster *c, uint8_t node, instant now)
                (p->heard.us && !p->is.left && span_between(p->heard, now).us < c->timing.dead.us);
 }
 
-/* Whoever was taken out of the others' files is spoken to by nobody, and so cannot be told. */
+/* Returns whether this node has waited for `start-wait` without receiving a message from any peer. A node
+ * that was removed from the other nodes' configuration gets no messages, and so cannot be told of its
+ * removal. */
 static bool nobody_speaks_to_us(const struct cluster *c, instant now)
 {
         return c->promise.heard == 0 && voters_named(c) != 1ULL << c->settings->self &&
@@ -195,7 +198,7 @@ enum link_state cluster_link(const struct cluster *c, uint8_t node, uint8_t link
         return they_hear ? LINK_ONE_WAY_OUT : LINK_DOWN;
 }
 
-/* Who of those that it starts after is stopped by an operator. */
+/* Returns the name of a dependency of the group that is stopped because of an operator's command, or "". */
 static const char *halted_by(const struct cluster *c, uint8_t g)
 {
         uint64_t stopped = placement_stopped(c->settings, &c->state.document) & c->settings->group[g].after;
@@ -203,7 +206,8 @@ static const char *halted_by(const struct cluster *c, uint8_t g)
         return stopped ? c->settings->group[__builtin_ctzll(stopped)].name : "";
 }
 
-/* That it was stopped, and how it starts; false if nobody stopped it. */
+/* Explains that an operator has stopped the group, and how to start it. Returns false if that is not the
+ * case. */
 static bool tell_stopped(const struct cluster *c, uint8_t g, const struct assignment *a,
                          struct state_reason *r)
 {
@@ -224,7 +228,8 @@ static bool tell_stopped(const struct cluster *c, uint8_t g, const struct assign
         return true;
 }
 
-/* What is missing, where: of this node in its own words. False: it is not that what it waits for. */
+/* Explains which nodes are not ready for the group and what they lack, with details for this node. Returns
+ * false if no node is in that state. */
 static bool tell_unable(const struct cluster *c, uint8_t g, struct state_reason *r)
 {
         const struct cluster_group *group = &c->settings->group[g];
@@ -326,7 +331,7 @@ static enum group_state ownerless(const struct cluster *c, uint8_t g, const stru
         return GROUP_STOPPED;
 }
 
-/* --- groups that run everywhere --- */
+/* --- Groups that run everywhere --- */
 
 static enum group_state state_of(const struct hold *h)
 {
@@ -381,7 +386,8 @@ static void tell_unconfirmed(const struct cluster *c, uint8_t g, const struct de
                    node_name(c, debt->node), advice);
 }
 
-/* It had one node, which may hold it yet; false if that is over. */
+/* Explains that a group that is changing to `everywhere` waits for its former owner to stop it. Returns false
+ * if it does not. */
 static bool tell_owed(const struct cluster *c, uint8_t g, const struct assignment *a, struct state_reason *r)
 {
         if (everywhere_may_begin(a))
@@ -404,7 +410,7 @@ static void tell_dependency(const struct cluster *c, uint8_t g, struct state_rea
                waits_for(c, g)->name);
 }
 
-/* The worst that can be said of any node that should run it. */
+/* Returns the worst state that the group has on any node that should run it. */
 static enum group_state everywhere_state(const struct cluster *c, uint8_t g, const struct assignment *a,
                                          instant now, struct state_reason *r)
 {
@@ -495,7 +501,7 @@ static enum group_state group_state(const struct cluster *c, uint8_t group, inst
         r->code = CODE_NONE;
         r->text[0] = '\0';
         if (!a && !copies_in_force(c) && copies_blocked(c, group, a, r))
-                return GROUP_BLOCKED; /* the leader may be one that does not know it */
+                return GROUP_BLOCKED; /* The leader may run an older release that does not know the group. */
         if (!a) {
                 set_reason(r, CODE_NOT_PLACED, "no cluster leader has assigned the group to a node yet");
                 return GROUP_STOPPED;

@@ -1,11 +1,12 @@
-/* Who votes. The document says it, the newest that a node knows, committed or not (rule 26).
+/* The voters and their quorums. The voters are those in the newest replicated state that this node has,
+ * whether or not it is committed (rule 26).
  *
- * While the voters change, both count: every election, lease and commit takes a majority of those before and
- * a majority of those after (joint consensus, Raft 6). So any two quorums share a voter: those of the former
- * and of the joint set share one of the former, those of the joint and of the latter one of the latter; and
- * the latter stands alone only in a document that follows one which both have on disk.
+ * While the voters change, every election, lease and commit needs a majority of the old set and a majority of
+ * the new set (joint consensus; Raft, section 6). Any two quorums therefore share a voter. An old quorum and
+ * a joint quorum share a voter of the old set, and a joint quorum and a new quorum share one of the new set.
+ * The new set counts alone only in a version that follows one that both majorities have stored.
  *
- * A set of even number has the arbiter's vote beside it, one of odd number has none. */
+ * A set with an even number of nodes also includes the arbiter's vote; a set with an odd number does not. */
 #include "cluster/brain.h"
 
 static uint64_t all_below(uint8_t count)
@@ -54,7 +55,7 @@ uint8_t votes_needed(const struct cluster *c, uint64_t set)
         return (uint8_t)((__builtin_popcountll(set) + has_arbiter(c, set)) / 2 + 1);
 }
 
-/* How many votes a set lacks with these; 0: none. */
+/* Returns how many votes `nodes`, plus the strong arbiter if `strong` is set, lack for a quorum of `set`. */
 static int lacking(const struct cluster *c, uint64_t set, uint64_t nodes, bool strong)
 {
         int votes =
@@ -86,13 +87,14 @@ bool votes_suffice_with_weak(const struct cluster *c, uint64_t nodes, span silen
         return true;
 }
 
-/* For how long what was asked at that instant, and said yes to, is good. */
+/* Returns the end of the lease that results from a granted request sent at `asked`, or LONG_AGO if there was
+ * none. */
 static instant lease_end(instant asked, span lease)
 {
         return asked.us ? instant_add(asked, lease) : INSTANT_LONG_AGO;
 }
 
-/* Until when a quorum of the set supports us. */
+/* Returns the time until which a quorum of `set` supports this leader. */
 static instant supports_until(const struct cluster *c, uint64_t set, bool with_arbiter)
 {
         instant at[CLUSTER_NODES_MAX + 1];
@@ -101,14 +103,14 @@ static instant supports_until(const struct cluster *c, uint64_t set, bool with_a
 
         for (uint8_t i = 0; i < c->settings->node_count; i++)
                 if (set & 1ULL << i)
-                        /* our own vote takes nothing away from an arbiter's that lasts longer */
+                        /* This node's own vote must not shorten a longer lease from the arbiter. */
                         at[n++] = is_self(c, i) ? instant_add(c->now, needed == 1 ? lease : arbiter_lease(c))
                                                 : lease_end(c->peer[i].answered, lease);
         if (with_arbiter && arbiter_is_strong(c) && has_arbiter(c, set))
                 at[n++] = lease_end(c->arbiter.renewed, arbiter_lease(c));
         else if (with_arbiter && arbiter_stands_in(c, set, c->timing.arbiter_after, false))
                 at[n++] = lease_end(c->arbiter_granted, lease);
-        for (uint8_t i = 1; i < n; i++) /* newest first */
+        for (uint8_t i = 1; i < n; i++) /* Sort the times, latest first. */
                 for (uint8_t j = i; j > 0 && instant_before(at[j - 1], at[j]); j--) {
                         instant t = at[j];
                         at[j] = at[j - 1];

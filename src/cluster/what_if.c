@@ -1,3 +1,4 @@
+/* Runs placement on a modified copy of the cluster's state (what_if.h). */
 #include "cluster/what_if.h"
 
 #include "cluster/brain.h"

@@ -1,19 +1,22 @@
-/* what_if.h - where groups would come to be if something happened now. Pure, and changes nothing. */
+/* Simulates where the groups would run after a node failure, a standby or a move. These functions have no
+ * side effects. */
 #pragma once
 
 #include "cluster/placement.h"
 
 struct what_if {
-        uint64_t lost;    /* bit i: node i fails, */
-        uint64_t standby; /* or is put in standby */
-        uint8_t group;    /* is moved to `to`, with all that go with it; CLUSTER_GROUPS_MAX: none is */
+        uint64_t lost;    /* bit i: node i fails */
+        uint64_t standby; /* bit i: node i is put in standby */
+        uint8_t group;    /* this group and its unit move to `to`; CLUSTER_GROUPS_MAX: none */
         uint8_t to;
 };
 
-/* Plays placement until nothing moves any more: each move may open room for another. Fills one row for each group of the
- * settings, with the reason of its move. `ret_place`, which may be NULL: what `to` is to the group. */
+/* Repeats placement until no group moves, because each move may free capacity for another. Fills one entry of
+ * `ret_group` for each group in the settings, with the reason for its move. If `ret_place` is not NULL, it
+ * receives the eligibility of what->to for what->group. */
 void what_if(const struct cluster *c, const struct what_if *what,
              struct placement ret_group[static CLUSTER_GROUPS_MAX], enum place *ret_place);
 
-/* Whether the group would leave `node` by a switchover: the node could go on serving it. Otherwise a move is a failover. */
+/* Returns whether the group would leave `node` by a switchover, because the node could keep running it.
+ * Otherwise the move is a failover. */
 bool would_switch_over(const struct cluster *c, uint8_t group, uint8_t node);

@@ -1,3 +1,4 @@
+/* The voting rules of a witness (witness.h). The etcd arbiter (register.c) uses them too. */
 #include "cluster/witness.h"
 
 #include "base/text.h"
@@ -74,7 +75,7 @@ static struct witness_asker *asker_of(struct witness *w, uint32_t node)
         return a;
 }
 
-/* A node's questions are numbered; what was recorded and is sent again is not newer than all before. */
+/* Returns whether the request is no newer than the node's last one, as is the case for a replayed request. */
 static bool overtaken(const struct witness_asker *a, const struct witness_question *q)
 {
         if (q->incarnation.boot != a->incarnation.boot)
@@ -102,8 +103,9 @@ static void enter_term(struct witness *w, uint32_t term, uint32_t vote)
         w->dirty = true;
 }
 
-/* Rule 6: nothing was told before it stood on disk, so what is older than that is an older copy, and no
- * state. That is written down: the next start must not find it again. */
+/* Detects a state that was restored from an old copy (rule 6). The witness reports only what is on its disk,
+ * so a state that is older than an earlier report is outdated, and is discarded. That change is saved too, so
+ * that the next start does not find the old copy again. */
 static void notice_older(struct witness *w, instant now, const struct witness_question *q)
 {
         if (!w->kept.voter ||
@@ -116,9 +118,10 @@ static void notice_older(struct witness *w, instant now, const struct witness_qu
         w->renewed = INSTANT_LONG_AGO;
 }
 
-/* Rule 6: whatever it had promised is over after `dead`. A leader's lease of before that may still rest on
- * voters that have elected another with our forgotten vote: only what was asked afterwards counts, and proves
- * it by a life that nobody knew before. */
+/* Ends the wait of a witness without state (rule 6). Everything that it may have promised has expired after
+ * `dead`. Until then, a leader's lease may still depend on voters that have since elected another leader with
+ * this witness's forgotten vote. Only requests sent after the wait therefore count, and they prove this by
+ * naming a new `life`. */
 static void wait_out(struct witness *w, instant now, const struct witness_question *q)
 {
         span silence = span_us(q->dead.us + q->dead.us * 2 * DRIFT_PERCENT / 100);
@@ -130,7 +133,8 @@ static void wait_out(struct witness *w, instant now, const struct witness_questi
                 w->life = 1;
 }
 
-/* Whatever it had voted for or kept is known to the quorum that this leader's lease rests on. */
+/* Restores the witness's vote at the request of a leader that has a lease without it. The quorum behind that
+ * lease knows everything that the witness had voted for or stored. */
 static void readmit(struct witness *w, const struct witness_question *q)
 {
         if (w->kept.voter || !w->waited || !q->without || q->version.n == 0)
@@ -141,8 +145,8 @@ static void readmit(struct witness *w, const struct witness_question *q)
         keep_document(w, q);
 }
 
-/* One that has just started may have renewed until it ended: the leader asks again before it would be missed.
- */
+/* Returns whether another node's lease may have been renewed within the election timeout. A witness that has
+ * just started may have been renewing a lease until it stopped, and that leader needs time to ask again. */
 static bool leader_is_near(const struct witness *w, instant now, const struct witness_question *q)
 {
         instant renewed = instant_max(w->started, w->renewed);
@@ -212,13 +216,14 @@ enum witness_verdict witness_judge(struct witness *w, instant now, const struct 
                                      .term = q->term,
                                      .life = w->life,
                                      .again = q->life != w->life};
-        /* a question of an earlier life may be a recording: it proves nothing but is told how to prove itself
-         */
+        /* A request that names an earlier `life` may be a replay. It is not decided, but the answer gives the
+         * current `life` for a new request. */
         if (!a->again) {
                 notice_older(w, now, q);
                 readmit(w, q);
                 a->yes = w->kept.voter && judge(w, now, q);
-                /* as of before this answer: a renewal is of now, a vote of when it last renewed */
+                /* For a vote, this is the time since the last renewal or the start. For a granted renewal, it
+                 * is zero. */
                 a->age = span_between(instant_max(w->started, w->renewed), now);
         }
         a->lost = !w->kept.voter;

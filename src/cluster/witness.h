@@ -1,8 +1,9 @@
-/* witness.h - a third machine's vote in one cluster: what it remembers, and how it judges what it is asked.
+/* The vote of a witness in one cluster: its state, and how it decides requests. arbiter.h defines the rules
+ * that it follows.
  *
- * Pure, as the brain: no system call, no clock, no allocation. The edge (src/witness, and the
- * simulator) opens the seal, keeps `kept` on disk and sends the answers. The rules of an arbiter stand in
- * arbiter.h. Documents are bytes here: a witness need not be of the cluster's release to hand them on. */
+ * Like the state machine, this code makes no system calls, reads no clock and allocates no memory. The caller
+ * (src/witness or the simulator) authenticates the packets, saves `kept` to disk and sends the answers. The
+ * replicated state is opaque bytes here, so a witness can store it without running the cluster's release. */
 #pragma once
 
 #include "cluster/arbiter.h"
@@ -10,31 +11,34 @@
 
 #include <stddef.h>
 
-/* What must be found again after a restart. */
+/* The persistent state, which must survive a restart. */
 struct witness_kept {
-        bool voter; /* false: nothing was found; readmitted by a leader that needs it not (rule 6) */
+        bool voter; /* false: no state was found, and a leader must readmit the witness (rule 6) */
         uint32_t term;
-        uint32_t vote; /* of that term: a node, as text_id() of its name, whatever its number; 0: none */
+        uint32_t vote; /* text_id() of the name of the node that got the vote in `term`; 0: none */
         struct version version;
         size_t document_size;
-        uint8_t document[DOCUMENT_BYTES_MAX]; /* void beyond its size */
+        uint8_t document[DOCUMENT_BYTES_MAX]; /* only the first `document_size` bytes are valid */
 };
 
-/* *to = *from, but for what is void. */
+/* Copies the state, but skips the unused part of `document`. */
 void witness_kept_copy(struct witness_kept *to, const struct witness_kept *from);
 
-#define WITNESS_ASKERS_MAX (2 * DOCUMENT_NODES_MAX) /* nodes that were replaced count for a while */
+#define WITNESS_ASKERS_MAX (2 * DOCUMENT_NODES_MAX) /* leaves room for entries of replaced nodes */
 
 struct witness {
-        bool dirty;    /* `kept` is not on disk as it stands: no answer may leave before it is */
-        uint64_t life; /* of this process, by chance: questions prove by it that they are of now */
-        bool older;    /* `kept` was older than what it had told, and is forgotten */
-        bool waited; /* without state: so long that whatever was promised is over; `life` is of after that */
+        bool dirty;    /* `kept` has unsaved changes, and no answer may be sent until they are on disk */
+        uint64_t life; /* random ID of this run; a request repeats it to prove that it is recent */
+        bool older;    /* `kept` was older than what the witness had reported, and was discarded */
+        /* The witness has no state, and has waited until all of its earlier promises have expired. `life` was
+         * changed at the end of the wait. */
+        bool waited;
         instant started;
-        instant renewed; /* when it last renewed a lease; LONG_AGO: not in this life */
+        instant renewed; /* when it last renewed a lease; LONG_AGO: not since it started */
         uint32_t renewed_of;
-        struct witness_asker { /* newest question of each node: older ones and copies are not judged again */
-                uint32_t node; /* 0: free */
+        /* The newest request from each node. Older requests and duplicates are ignored. */
+        struct witness_asker {
+                uint32_t node; /* 0: the entry is free */
                 struct incarnation incarnation;
                 uint32_t seq;
                 instant at;
@@ -42,57 +46,61 @@ struct witness {
         struct witness_kept kept;
 };
 
+/* A request as it is sent to a witness. See struct arbiter_question for the common fields. */
 struct witness_question {
-        uint32_t from;                  /* text_id() of the asker's name */
-        struct incarnation incarnation; /* of the asker */
-        uint32_t seq;                   /* counts up per core */
-        uint64_t life;                  /* of the witness, as last heard; 0: not yet */
+        uint32_t from;                  /* text_id() of the requester's name */
+        struct incarnation incarnation; /* of the requester */
+        uint32_t seq;                   /* increases with each request of that incarnation */
+        uint64_t life;                  /* the witness's `life` from its last answer; 0: not known yet */
         enum arbiter_ask ask;
         uint32_t term;
         struct version newest;
         bool without;
         span election, dead;
-        struct arbiter_memory told; /* the asker, by this witness */
-        struct version version;     /* of the document that follows; n = 0: none does */
+        struct arbiter_memory told; /* what this witness has reported to the requester so far */
+        struct version version;     /* of `document`; n == 0: the request carries none */
         size_t document_size;
         const uint8_t *document;
 };
 
+/* A witness's answer. See struct arbiter_answer for the common fields. */
 struct witness_answer {
         uint32_t to;
-        struct incarnation incarnation; /* of the question, */
-        uint32_t seq;                   /* its number, */
-        enum arbiter_ask ask;           /* its kind */
-        uint32_t term;                  /* and term */
+        struct incarnation incarnation; /* copied from the request, as are the next three fields */
+        uint32_t seq;
+        enum arbiter_ask ask;
+        uint32_t term;
         uint64_t life;
-        bool again; /* asked of an earlier life and not judged: ask again, naming this one */
+        bool again; /* the request named another `life` and was ignored; repeat it with this one */
         bool yes, lost, older;
         uint8_t storage_error; /* errno with which the witness could not store a vote; for messages only */
         uint32_t known;
         span age;
         struct version stored;
-        size_t document_size; /* 0: none */
+        size_t document_size; /* 0: no replicated state is included */
         const uint8_t *document;
 };
 
-/* From the brain's words (arbiter.h) into these and back, for whoever carries them. Of a question `seq` and
- * `life` are the carrier's to fill in; its document, if any, is written to `bytes` and must stay there. Of an
- * answer's document `document` gets what this release can read. */
+/* Converts a request of the state machine (arbiter.h) for a witness. The caller must fill in `seq` and
+ * `life`. If the request carries the replicated state, it is encoded into `bytes`, which must stay valid for
+ * as long as the result is used. */
 struct witness_question witness_question_of(const struct arbiter_question *q, const char *name,
                                             struct incarnation self,
                                             uint8_t bytes[static DOCUMENT_BYTES_MAX]);
+/* Converts a witness's answer for the state machine. If the answer carries a replicated state that this
+ * release can read, it is decoded into `document`, and the result points to it. */
 struct arbiter_answer witness_answer_for(const struct witness_answer *a, struct document *document);
 
 enum witness_verdict {
         WITNESS_ANSWERS,
-        WITNESS_OLD, /* a copy, a replay, or overtaken by a newer one: no answer */
+        WITNESS_OLD, /* a duplicate, replayed or outdated request, which gets no answer */
 };
 
-/* `kept` as found on disk, or all zero. `life` is random and not 0. */
+/* Initializes the witness. `kept` is the state from disk, or all zeros. `life` must be random and not 0. */
 void witness_init(struct witness *w, const struct witness_kept *kept, uint64_t life, instant now);
 
-/* Judges one question. The answer points into `w`, until the next call. It must not leave while w->dirty;
- * once `kept` is on disk the caller clears that. If the disk fails the question is dropped, and the next one
- * finds it dirty still. */
+/* Decides one request. The answer points into `w`, and is valid until the next call. It must not be sent
+ * while w->dirty is set; the caller clears that flag when `kept` is on disk. If the write fails, the request
+ * must not be granted, and the flag stays set for the next one. */
 enum witness_verdict witness_judge(struct witness *w, instant now, const struct witness_question *q,
                                    struct witness_answer *ret_answer);
