@@ -1,3 +1,5 @@
+/* Parses node attributes and the conditions on them, and applies `require` and `prefer` to a group's list of
+ * nodes. */
 #include "config/attributes.h"
 
 #include "base/text.h"
@@ -12,13 +14,13 @@
 
 enum { LESS = 1, EQUAL = 2, GREATER = 4 };
 
-/* NAME, or NAME OPERATOR VALUE. The pointers lead into the text. */
+/* A parsed condition: NAME, or NAME OPERATOR VALUE. The pointers point into the original string. */
 struct condition {
         const char *name;
         size_t length;
-        unsigned accepts;  /* a mask of LESS, EQUAL and GREATER */
-        bool numeric;      /* the operator compares numbers */
-        const char *value; /* NULL: the attribute only has to exist */
+        unsigned accepts;  /* A mask of LESS, EQUAL and GREATER. */
+        bool numeric;      /* The operator compares numbers. */
+        const char *value; /* NULL if the attribute only has to exist. */
 };
 
 static bool read_number(const char *text, double *ret_number)
@@ -56,7 +58,7 @@ static bool read_condition(const char *text, struct condition *ret)
                             : ret->value[0] && !strchr("= ", ret->value[0]);
 }
 
-/* The value of the attribute that the condition names, or NULL. */
+/* Returns the value of the attribute that the condition names, or NULL. */
 static const char *value_of(char *const *attributes, const struct condition *c)
 {
         for (; attributes && *attributes; attributes++)
@@ -122,7 +124,8 @@ static int conditions_set(const struct word *w, const struct target *to, const c
 
 const struct value_type type_conditions = {"conditions", conditions_set, list_put};
 
-/* A node without the attribute meets only the operator "!=". */
+/* Returns true if the node meets the condition. A node that lacks the attribute meets only conditions with
+ * "!=". */
 static bool meets(const struct config_node *node, const char *text)
 {
         struct condition c;
@@ -140,7 +143,7 @@ static bool meets(const struct config_node *node, const char *text)
                                           : EQUAL);
 }
 
-/* One bit for each condition that the node meets. The first condition has the highest bit. */
+/* Returns one bit for each condition that the node meets. The first condition has the highest bit. */
 static uint64_t score(const struct config_node *node, char *const *conditions)
 {
         uint64_t bits = 0;
@@ -169,7 +172,7 @@ static void keep_required(const struct config *c, struct config_group *g)
                 g->preference_count = kept;
 }
 
-/* A stable sort, so that the list decides between equal nodes. */
+/* Sorts the nodes by score. The sort is stable, so the order of the `nodes` list breaks ties. */
 static void sort_preferred(const struct config *c, struct config_group *g)
 {
         for (size_t i = 1; i < g->node_count; i++) {

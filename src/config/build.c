@@ -1,3 +1,4 @@
+/* Builds the cluster, nodes, arbiter, fence devices, groups, resources and checks from the syntax tree. */
 #include "config/build.h"
 
 #include "base/text.h"
@@ -53,8 +54,8 @@ static bool has_group(const struct config *c, sa_family_t family)
         return false;
 }
 
-/* A group for each family in which multicast is sent: of this site (RFC 2365), and of this network (RFC
- * 4291). */
+/* Adds a default multicast group for each address family that uses multicast and has no configured group. The
+ * IPv4 group is site-local (RFC 2365), and the IPv6 group is link-local (RFC 4291). */
 static void set_groups(struct config *c)
 {
         static const char *const groups[] = {"239.255.6.94", "ff12::694"};
@@ -73,7 +74,7 @@ static void set_groups(struct config *c)
 
 static int compare_names(const void *a, const void *b)
 {
-        return strcmp(a, b); /* a name is the first member of both structs */
+        return strcmp(a, b); /* The name is the first member of every struct sorted with this function. */
 }
 
 static int compare_checks(const void *a, const void *b)
@@ -142,7 +143,8 @@ static void build_arbiter(struct tree *t, const struct entry *e, struct config *
         set_words(t, e, "arbiter", e->title, &to);
 }
 
-/* The name is the address in its one canonical form (RFC 5952), however it was written. */
+/* Parses the title of an `address` resource. The resource is named after the canonical form of the address
+ * (RFC 5952). */
 static void take_address(struct tree *t, const struct entry *e, struct config_resource *r)
 {
         char text[IP_TEXT];
@@ -156,7 +158,7 @@ static void take_address(struct tree *t, const struct entry *e, struct config_re
                              e->title ? e->title : "");
 }
 
-/* A host's, on the loopback interface. */
+/* Parses the title of a `realserver` resource, which is a host address for the loopback interface. */
 static void take_virtual(struct tree *t, const struct entry *e, struct config_resource *r)
 {
         char text[IP_TEXT];
@@ -197,7 +199,7 @@ static void take_unit(struct tree *t, const struct entry *e, struct config_resou
         snprintf(r->unit, sizeof(r->unit), "%.118s.service", title);
 }
 
-/* A directory, in one form: /srv/data. */
+/* Parses a directory title, and normalizes it by removing repeated and trailing slashes. */
 static void take_point(struct tree *t, const struct entry *e, struct config_resource *r)
 {
         const char *title = e->title ? e->title : "";
@@ -302,7 +304,7 @@ bool build_check(struct tree *t, const struct entry *e, struct config_check *k, 
         return true;
 }
 
-/* The checks of a section, by name. */
+/* Builds the checks inside a section, and sorts them by name. */
 static void build_checks(struct tree *t, const struct entry *e, struct config_check **ret_list,
                          size_t *ret_count, struct config *c)
 {
@@ -339,7 +341,8 @@ static void build_checks(struct tree *t, const struct entry *e, struct config_ch
         *ret_count = count;
 }
 
-/* What stands beside a copy needs it: it is the first to start, wherever it stands in the file. */
+/* Moves the group's replicated resource (a database or DRBD) to the front. The other resources depend on it,
+ * so it starts first regardless of its position in the file. */
 static void put_copy_first(struct config_group *g)
 {
         size_t at = 0;
@@ -353,7 +356,7 @@ static void put_copy_first(struct config_group *g)
         g->resource[0] = copy;
 }
 
-/* `restart-with` implies `after`. */
+/* Adds the groups in `restart-with` to `after`, because the first setting implies the second. */
 static void start_after_providers(struct config_group *g)
 {
         char already_listed[128];
@@ -454,6 +457,7 @@ static void build_fence(struct tree *t, const struct entry *e, struct config *c)
         c->fence_count++;
 }
 
+/* Calls `one` for each top-level section with the keyword `word`, of which there may be at most `most`. */
 static void each(struct tree *t, struct config *c, const char *word, size_t most,
                  void (*one)(struct tree *, const struct entry *, struct config *))
 {
@@ -472,6 +476,7 @@ static void each(struct tree *t, struct config *c, const char *word, size_t most
         }
 }
 
+/* Reports unknown top-level entries and duplicate cluster sections. */
 static void complain_of_strangers(struct tree *t)
 {
         const char *known[WORDS_MAX];
@@ -500,7 +505,8 @@ void build(struct tree *t, struct config *c)
         c->group = memory_new(GROUPS_MAX + 1, sizeof(*c->group));
         c->alert = memory_new(entry_count(t->root, "alert") + 1, sizeof(*c->alert));
         each(t, c, "node", NODES_MAX, build_node);
-        /* in what order these stand means nothing, so it must not count when two files are compared */
+        /* The order of sections in the file has no meaning, so it must not affect the comparison of two
+         * files. */
         qsort(c->node, c->node_count, sizeof(*c->node), compare_names);
         for (size_t i = 0; i < c->node_count; i++)
                 c->node[i].id = text_id(c->node[i].name);

@@ -1,9 +1,11 @@
-/* build.h - from the tree of what was written to the structs of what is meant.
+/* Builds a struct config from the syntax tree of a configuration file. Called by config_load().
  *
- * Every mistake of a single word is found here; what words say together is judged by judge.h. */
+ * This stage finds all errors in individual settings. Combinations of settings are validated afterwards
+ * (judge.h). */
 #pragma once
 
 #include "config/tree.h"
 
-/* Fills `ret_config`, defaults included; mistakes go to the tree. What has a mistake keeps its default. */
+/* Fills `ret_config`, including the defaults, and records errors in the tree. A setting with an error keeps
+ * its default. */
 void build(struct tree *t, struct config *ret_config);

@@ -1,5 +1,6 @@
-/* Directors: pools of real servers, and the virtual services before them. A check of a pool is written once
- * and meant for each server, as a watch's is for each host. */
+/* Builds directors from the syntax tree: their pools of real servers and their virtual services. A check is
+ * written once for a pool and instantiated for each real server, just as the check of a watch is for each
+ * host. */
 #include "config/build_inside.h"
 
 #include "base/text.h"
@@ -9,7 +10,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* "10.0.0.11:80", however it was written: the name in its one form. */
+/* Formats an address and port in canonical form, such as "10.0.0.11:80". */
 static void name_endpoint(const struct ip *ip, uint16_t port, char *name, size_t size)
 {
         char text[IP_TEXT];
@@ -43,7 +44,7 @@ static void pool_server(struct tree *t, const struct entry *e, struct config_poo
                 }
         said = *r;
         set_words(t, e, "real", NULL, &to);
-        /* what it does not say itself, it has from its pool */
+        /* The server inherits from its pool every setting that it does not set itself. */
         const struct config_real own = *r;
         *r = p->all;
         memcpy(r->name, said.name, sizeof(r->name));
@@ -68,7 +69,8 @@ static void pool_server(struct tree *t, const struct entry *e, struct config_poo
         p->server_count++;
 }
 
-/* A check that says no port looks at the server's; but who keeps a mirror is no part of what the server serves. */
+/* Returns a copy of the check's section for one real server. The port defaults to the server's port, except
+ * in a mirror check, which connects to haven-mirror and not to the balanced service. */
 static struct entry *check_for_server(const struct entry *e, const struct config_real *r)
 {
         char address[IP_TEXT], port[8];
@@ -211,7 +213,7 @@ static void director_virtual(struct tree *t, const struct entry *e, struct confi
         }
         d->virtual_count++;
         set_words(t, e, "virtual", NULL, &to);
-        if (!entry_find(e, "scheduler")) /* nftables does not count connections */
+        if (!entry_find(e, "scheduler")) /* nftables does not count connections, which wlc needs. */
                 text_copy(v->scheduler, sizeof(v->scheduler), d->backend == BACKEND_NFT ? "wrr" : "wlc");
         v->has_fallback = v->fallback.ip.family != 0;
         v->fallback.weight = 1;

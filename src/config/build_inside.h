@@ -1,39 +1,46 @@
-/* build_inside.h - what the files of building share, and no one else. */
+/* Declarations that are private to build.c and the other build_*.c files. */
 #pragma once
 
 #include "config/words.h"
 
-/* build_settings.c */
-/* Sets the words of one section into `to`; sections inside it are the caller's. */
+/* Defined in build_settings.c. */
+/* Stores the settings of one section in `to`, and applies the defaults. The caller handles nested sections.
+ * `name` and `kind` select the rows of the settings table, for example "check" and "tcp"; `kind` may be
+ * NULL. */
 void set_words(struct tree *t, const struct entry *section, const char *name, const char *kind,
                const struct target *to);
-/* Also a bad name is kept: what refers to it need not be complained of. */
+/* Copies the section's title to `name` and validates it. An invalid name is stored too, so that references to
+ * it cause no further errors. */
 void take_name(struct tree *t, const struct entry *e, char *name, size_t size);
+/* Reports that `e` duplicates the definition of `name` at `first`. */
 void complain_twice(struct tree *t, const struct entry *e, const char *name, struct config_place first,
                     const char *advice);
 /* Reports an entry that `section` does not accept. */
 void complain_unknown(struct tree *t, const struct entry *section, const char *name, const char *kind,
                       const struct entry *e);
-/* The enum resource_kind for a section keyword, or -1. */
+/* Returns the enum resource_kind for a section keyword, or -1. */
 int resource_kind_of(const char *word);
 
-/* build.c */
-/* False: it is of no known kind. */
+/* Defined in build.c. */
+/* Builds one check. Returns false if its type is unknown. */
 bool build_check(struct tree *t, const struct entry *e, struct config_check *k, struct config *c);
 
-/* build_watch.c */
-/* The check's section as it is for one host: that in place of %h and for the word that says what to connect
- * to; with `port`, that in place of %p. */
+/* Defined in build_watch.c. */
+/* Returns a copy of the check's section for one host, which the caller frees with entry_free(). `host`
+ * replaces %h, and is the default for the setting that names the target. If `port` is not NULL, it replaces
+ * %p. */
 struct entry *check_for_host(const struct entry *check, const char *host, const char *port);
-/* Its words as they are printed: with %h where it was written, without what the host stands for. */
+/* Returns the check's settings in printed form. Values keep their %h and %p, and settings that were filled in
+ * from the host are omitted. The caller frees the string. */
 char *check_text(const struct entry *check, const struct config_check *built, const struct config *c);
-/* Whether every host gets a look of its own. */
+/* Returns true if the check's target depends on the host, so that each host is checked separately. */
 bool check_names_host(const struct entry *check);
 void build_watch(struct tree *t, const struct entry *e, struct config *c);
 void build_alert(struct tree *t, const struct entry *e, struct config *c);
-/* When all are there: in an order that does not depend on the file's, each with a name. */
+/* Sorts the alerts into an order that is independent of the file, and names those that have no name. Call it
+ * after all alerts have been built. */
 void build_alerts_name(struct tree *t, struct config *c);
 
-/* build_director.c */
+/* Defined in build_director.c. */
 void build_director(struct tree *t, const struct entry *e, struct config_resource *r,
                     const struct config_group *g, struct config *c);

@@ -1,4 +1,5 @@
-/* build_settings.c - stores the settings and the name of one section, and reports unknown keywords. */
+/* Stores the settings and the name of one section, and reports unknown keywords. Used by the other build
+ * files. */
 #include "base/text.h"
 #include "config/attributes.h"
 #include "config/build_inside.h"
@@ -11,8 +12,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define WHY   256
-#define SHOWN 200 /* of a value: what is wrong with it must fit behind it */
+#define WHY 256
+/* Buffer for a value in an error message, small enough to leave space for the explanation. */
+#define SHOWN 200
 
 static void set_value(struct tree *t, const struct word *w, const struct target *to, const struct entry *e,
                       const struct value *v)
@@ -21,9 +23,10 @@ static void set_value(struct tree *t, const struct word *w, const struct target 
 
         if (w->type->set(w, to, v->text, why, sizeof(why)) == 0)
                 return;
-        /* "'after 60s' is not known: write "after 60s"" helps nobody */
+        /* Point out look-alike characters. Otherwise the error would seem to reject the very spelling that it
+         * recommends. */
         bool misleads = text_misleads(v->text, trap) && !strstr(why, trap);
-        char *open = secret_open(w, v->text); /* it may go into a log */
+        char *open = secret_open(w, v->text); /* Mask secrets, because the message may be logged. */
         bool whole = text_copy(shown, sizeof(shown), open);
         free(open);
         tree_mistake(t, (struct config_place){e->place.file, v->line}, "%s: '%s%s' %s%s%s", w->name, shown,
@@ -44,7 +47,7 @@ static void set_entry(struct tree *t, const struct word *w, const struct target 
         if (w->list && e->value_count == 0)
                 tree_mistake(t, e->place, "%s is empty; specify one value or a list such as {a, b}", w->name);
         if (w->type == &type_nodes && t->cut_short)
-                return; /* which nodes there are is not known */
+                return; /* The list of nodes may be incomplete. */
         for (size_t i = 0; i < e->value_count && !tree_is_full(t); i++)
                 set_value(t, w, to, e, &e->value[i]);
 }
@@ -64,7 +67,7 @@ static void set_default(const struct word *w, const struct target *to)
         if (!w->fallback || !w->fallback[0] || w->fallback[0] == '<')
                 return;
         int error = w->type->set(w, to, w->fallback, why, sizeof(why));
-        assert(!error); /* the table is wrong */
+        assert(!error); /* A failure means that a default in the table is invalid. */
 }
 
 static const struct word *find_word(const char *section, const char *kind, const char *name)
@@ -86,7 +89,7 @@ void complain_twice(struct tree *t, const struct entry *e, const char *name, str
                      tree_place(t, e->place.file, first, place), advice);
 }
 
-/* "section title": how people call it. */
+/* Formats the keyword and title of a section for messages. */
 static const char *called(const struct entry *e, char *text, size_t size)
 {
         snprintf(text, size, "%s%s%s", e->word, e->title ? " " : "", e->title ? e->title : "");
@@ -101,7 +104,7 @@ int resource_kind_of(const char *word)
         return -1;
 }
 
-/* The section that knows such a word, or NULL. */
+/* Returns the name of a section in which the entry would be valid, or NULL. */
 static const char *home_of(const char *section, const struct entry *e)
 {
         const char *home = NULL;
@@ -116,7 +119,7 @@ static const char *home_of(const char *section, const struct entry *e)
                 if (strcmp(w->name, e->word) == 0 && (!home || strncmp(w->section, section, n) == 0)) {
                         home = w->section;
                         if (strncmp(home, section, n) == 0)
-                                break; /* another kind of the same */
+                                break; /* Prefer another type of the same section. */
                 }
         return home;
 }
@@ -129,7 +132,8 @@ static bool is_among(const char *word, const char *const *known, size_t count)
         return false;
 }
 
-/* The word is unknown in this section, or it stands there in the shape of something else. */
+/* Reports an entry whose keyword is unknown in this section, or a setting that is written as a section or
+ * vice versa. */
 void complain_unknown(struct tree *t, const struct entry *section, const char *name, const char *kind,
                       const struct entry *e)
 {
@@ -173,7 +177,7 @@ void set_words(struct tree *t, const struct entry *section, const char *name, co
         for (size_t i = 0; (w = word_next(name, kind, &i));) {
                 const struct entry *e = entry_find(section, w->name);
                 if (e && e->section)
-                        e = NULL; /* complained of below */
+                        e = NULL; /* Reported in the next loop. */
                 if (!e || !w->list)
                         set_default(w, to);
                 if (e && w->repeatable)
@@ -203,7 +207,6 @@ void set_words(struct tree *t, const struct entry *section, const char *name, co
         }
 }
 
-/* Also a bad name is kept: what refers to it need not be complained of. */
 void take_name(struct tree *t, const struct entry *e, char *name, size_t size)
 {
         const char *title = e->title ? e->title : "";
@@ -212,7 +215,7 @@ void take_name(struct tree *t, const struct entry *e, char *name, size_t size)
         if (!e->title) {
                 tree_mistake(t, e->place, "the %s section requires a name; write %s NAME { ... }", e->word,
                              e->word);
-                t->cut_short = true; /* who refers to it need not be complained of */
+                t->cut_short = true; /* Suppress errors about references to this section. */
         } else if (!text_is_name(title))
                 tree_mistake(t, e->place,
                              "'%s' is not a valid %s name; use only letters, digits, '.', '_' and '-', and "

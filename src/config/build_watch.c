@@ -1,5 +1,6 @@
-/* Watches and alerts. A check of a watch is written once and meant for each host: its section is copied with
- * the host in place of %h, or as the word that says what to look at, and built like any other check. */
+/* Builds watches and alerts from the syntax tree. The check of a watch is written once and applies to each
+ * host. Its section is copied for each host, with the host in place of %h or as the target setting, and then
+ * built like any other check. */
 #include "config/build_inside.h"
 
 #include "base/text.h"
@@ -23,7 +24,7 @@ static char *with_port(char *text, const char *port)
         return with_port(result, port);
 }
 
-/* The text with the host in it; in a url, an IPv6 address stands in brackets. */
+/* Returns a copy of `text` with %h and %p replaced. In a URL, an IPv6 address is enclosed in brackets. */
 static char *with_host(const char *text, const char *host, const char *port, bool url)
 {
         const char *at = strstr(text, HOST_SIGN);
@@ -55,8 +56,9 @@ static const struct word *word_of(const char *kind, const char *name)
         return NULL;
 }
 
-/* Whether the host is put where the check says nothing. A command that names it gets it once, though mon's
- * monitors want theirs behind all else; `hosts = {}` is for those that want none. */
+/* Returns true if the omitted setting `w` defaults to the host. The host is not appended to a command that
+ * already contains %h, unless the command is a mon monitor, which expects its hosts as the last arguments.
+ * `hosts = {}` prevents the host from being appended. */
 static bool is_filled_in(const struct entry *check, const struct word *w)
 {
         const struct entry *command = entry_find(check, "command"), *style = entry_find(check, "style");
@@ -122,7 +124,8 @@ char *check_text(const struct entry *check, const struct config_check *built, co
                 abort();
         for (size_t i = 0; (w = word_next("check", check->title, &i));) {
                 const struct entry *setting = entry_find(check, w->name);
-                if (!setting && (w->is_host || w->required)) /* what was filled in */
+                /* Omit a setting that was filled in from the host. */
+                if (!setting && (w->is_host || w->required))
                         continue;
                 if (setting && (has_host(setting) || (w->is_host && setting->value_count == 0))) {
                         fprintf(to, "%s = %s", w->name, w->list ? "{" : "");
@@ -238,7 +241,7 @@ static void watch_service(struct tree *t, const struct entry *e, struct config_w
 
 static int compare_services(const void *a, const void *b)
 {
-        return strcmp(a, b); /* a name is the first member */
+        return strcmp(a, b); /* The name is the first member of the struct. */
 }
 
 void build_watch(struct tree *t, const struct entry *e, struct config *c)
@@ -276,7 +279,7 @@ void build_watch(struct tree *t, const struct entry *e, struct config *c)
         qsort(w->service, w->service_count, sizeof(*w->service), compare_services);
 }
 
-/* --- alerts --- */
+/* Alerts. */
 
 static int alert_kind_of(const char *word)
 {

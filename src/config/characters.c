@@ -1,3 +1,4 @@
+/* A UTF-8 decoder, and the table of characters that are misleading in a configuration file. */
 #include "config/characters.h"
 
 #include "base/text.h"
@@ -6,7 +7,8 @@
 
 size_t character_read(const char *text, uint32_t *ret_code)
 {
-        static const uint32_t least[] = {0, 0, 0x80, 0x800, 0x10000}; /* of so many bytes */
+        /* Smallest code point for each length. */
+        static const uint32_t least[] = {0, 0, 0x80, 0x800, 0x10000};
         const uint8_t *b = (const uint8_t *)text;
         size_t n = b[0] >= 0xf0 ? 4 : b[0] >= 0xe0 ? 3 : b[0] >= 0xc0 ? 2 : 1;
         uint32_t code = n == 1 ? b[0] : b[0] & (0x7fU >> n);

@@ -1,17 +1,19 @@
-/* characters.h - letters beyond ASCII, as a file may hold them: UTF-8, and what only looks like a quote or a
- * blank. Editors and web pages put such in by themselves, and nobody sees it. */
+/* Decodes UTF-8 in configuration files, and detects characters that only look like a quote or a space.
+ * Editors and web pages insert such characters automatically, and they are hard to see. */
 #pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
-/* Bytes of the first character, 1 to 4, and its number; 0: they are no UTF-8, or the text ends here. */
+/* Decodes the first character into `ret_code`, and returns its length of 1 to 4 bytes. Returns 0 for invalid
+ * UTF-8 and at the end of the string. */
 size_t character_read(const char *text, uint32_t *ret_code);
 
-/* Whether the first character misleads where words are parted by blanks and quotes have a meaning. Then
- * `ret_trap` says how: "'“' is a typographic quote". */
+/* Buffer size for the description of a misleading character. */
 #define TRAP_TEXT 64
+/* Returns true if the first character is invisible, or resembles a space, a quote or other punctuation of the
+ * syntax. `ret_trap` then describes it, for example "'“' is a typographic quote". */
 bool character_misleads(const char *text, char ret_trap[static TRAP_TEXT]);
-/* The same for any character of the text. */
+/* Like character_misleads(), but examines every character of `text`. */
 bool text_misleads(const char *text, char ret_trap[static TRAP_TEXT]);

@@ -1,3 +1,5 @@
+/* Defaults, copying, serialization and description of health check definitions. Linked into haven-checker as
+ * well as the programs that read the configuration. */
 #include "config/check.h"
 
 #include "base/bytes.h"
@@ -68,8 +70,8 @@ bool check_kind_is_built(enum check_kind kind)
         }
 }
 
-/* The words of a kind, what all have among them, in the order of the table; NULL ends them. Thousands of
- * checks are made and sent at once, so they are looked for once. */
+/* Returns the NULL-terminated settings of a check type, including the common ones, in table order. The result
+ * is cached, because thousands of checks may be built and sent at once. */
 static const struct word *const *words_of_kind(enum check_kind kind)
 {
         static const struct word *found[CHECK_KINDS][WORDS_MAX + 1];
@@ -101,7 +103,7 @@ void check_init(struct config_check *c, enum check_kind kind)
                 if (!w->fallback || !w->fallback[0] || w->fallback[0] == '<')
                         continue;
                 int error = w->type->set(w, &to, w->fallback, why, sizeof(why));
-                assert(!error); /* the table is wrong */
+                assert(!error); /* A failure means that a default in the table is invalid. */
         }
         c->quick = c->interval;
 }
@@ -130,8 +132,9 @@ int check_copy(const struct config_check *from, struct config_check *ret_copy)
         return 0;
 }
 
-/* --- as bytes: a part of common words, the kind's name, a part of the kind's words; of each word its name,
- * how many values, and each as a part --- */
+/* Serialization. The format is a length-prefixed part with the common settings, the name of the type, and a
+ * part with the type's own settings. Each setting consists of its name, the number of values, and one part
+ * for each value. */
 
 static void put_word(struct writer *to, const struct word *w, const struct target *from, bool *ret_missing)
 {
@@ -207,7 +210,7 @@ static void get_value(struct reader *from, const struct word *w, struct config_c
                 from->failed = true;
 }
 
-/* Every word at most once, none of another kind. */
+/* Decodes a part with settings. Fails on a duplicate setting or a setting of another type. */
 static void get_words(struct reader *from, struct config_check *c, bool common)
 {
         const struct word *seen[WORDS_MAX];
@@ -231,7 +234,7 @@ static void get_words(struct reader *from, struct config_check *c, bool common)
         }
 }
 
-/* What the range of each single value does not rule out. */
+/* Validates what the range checks of individual values cannot: that no essential setting is missing. */
 static bool is_whole(const struct config_check *c)
 {
         uint8_t bytes[CHECK_BYTES_MAX];
@@ -263,9 +266,10 @@ int check_decode(const uint8_t *bytes, size_t size, struct config_check *ret_che
         return 0;
 }
 
-/* --- for people --- */
+/* Descriptions for operators. */
 
-/* The program without its arguments, of which one may be a password; the hosts of a monitor. */
+/* Describes a command check by its program and hosts. The arguments are omitted, because they may contain a
+ * password. */
 static void command_target(const struct check_command *k, char text[static CHECK_TARGET])
 {
         const char *program = k->argv ? k->argv[0] : "", *slash = strrchr(program, '/');
@@ -286,7 +290,8 @@ static void url_target(const char *url, char text[static CHECK_TARGET])
         text[CHECK_TARGET - 1] = '\0';
 }
 
-/* Kinds that look at no address. False: it has one. */
+/* Describes the target of the types that are not identified by an address. Returns false for all other
+ * types. */
 static bool own_target(const struct config_check *c, char text[static CHECK_TARGET])
 {
         switch (c->kind) {

@@ -1,8 +1,9 @@
-/* check.h - one check as the user wants it: its rhythm, whom it looks at, and what its kind asks there.
+/* The configuration of one health check: its timing, its target, and the options of its type. haven-core
+ * encodes this definition and sends it to haven-checker.
  *
- * A new kind is a row in check_kind, a struct of its options in the union, its words in words_check.c (where
- * every option is a row: reading, printing, comparing and the way to the checker follow from it), a line in
- * check_target(), and a probe (monitor/probe.h). */
+ * To add a type of check, add a value to enum check_kind, a struct for its options to the union, its settings
+ * to words_check.c, a case to check_target(), and a probe (monitor/probe.h). Each option is one row in
+ * words_check.c, which drives parsing, printing, comparison and encoding. */
 #pragma once
 
 #include "base/instant.h"
@@ -12,11 +13,11 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define NAME_SIZE 32 /* of a cluster, node, group, resource or check, with the end */
+#define NAME_SIZE 32 /* Size of the name of a cluster, node, group, resource or check, including the NUL. */
 
-/* Where something stands, for what is reported while it is loaded. */
+/* A position in the configuration, for error messages. */
 struct config_place {
-        int file; /* 0 is the file asked for, then those it includes */
+        int file; /* 0 is the main file; included files follow. */
         int line;
 };
 
@@ -38,7 +39,7 @@ enum check_kind {
         CHECK_LDAP,
         CHECK_REDIS,
         CHECK_POSTGRESQL,
-        CHECK_MYSQL, /* and MariaDB */
+        CHECK_MYSQL, /* Also for MariaDB. */
         CHECK_TRAP,
         CHECK_SIP,
         CHECK_RADIUS,
@@ -49,8 +50,8 @@ enum check_kind {
 #define CHECK_KINDS (CHECK_MIRROR + 1)
 
 struct check_tcp {
-        char *send;   /* NULL: nothing; \r \n \t \0 \xHH stand for bytes */
-        char *expect; /* regular expression for what comes then; NULL: a connection is enough */
+        char *send;   /* Data to send, or NULL. \r \n \t \0 and \xHH are escapes. */
+        char *expect; /* Regular expression for the response; if NULL, connecting is enough. */
 };
 
 #define STATUS_RANGES_MAX 8
@@ -67,41 +68,42 @@ enum http_version { HTTP_VERSION_1_1, HTTP_VERSION_2 };
 
 struct check_http {
         char *url;
-        int method; /* enum check_method */
-        char *host; /* Host header; NULL: the url's */
+        int method; /* An enum check_method. */
+        char *host; /* Host header; NULL for the host in `url`. */
         char **header;
-        char *body; /* that is posted, whatever `method` is; NULL: none */
+        char *body; /* Request body, which is posted regardless of `method`; or NULL. */
         struct status_ranges status;
-        char *expect;            /* regular expression for the body; NULL: any body */
-        char *digest;            /* MD5 or SHA-256 of the body, in lower-case hexadecimal; NULL: any */
-        int redirect;            /* enum http_redirect */
-        int version;             /* enum http_version */
-        bool verify;             /* https: the certificate must be good for the url's host */
-        char *ca;                /* file of who may have signed it; NULL: what the system trusts */
-        char *certificate, *key; /* files of our own; NULL: none. key NULL: it is in the certificate's */
+        char *expect; /* Regular expression for the body; NULL accepts any. */
+        char *digest; /* MD5 or SHA-256 of the body in lower-case hex; NULL accepts any. */
+        int redirect; /* An enum http_redirect. */
+        int version;  /* An enum http_version. */
+        bool verify;  /* For HTTPS, the certificate must be valid for the host in `url`. */
+        char *ca;     /* CA file; NULL for the system's trust store. */
+        /* Client certificate and key files, or NULL. Without `key`, the key is in the certificate file. */
+        char *certificate, *key;
 };
 
 struct check_icmp {
-        int packets;  /* sent in one look */
-        int loss_max; /* percent */
-        span rtt_max; /* mean of what came back; 0: any */
-        int size;     /* bytes of data in each */
+        int packets;  /* Packets per probe. */
+        int loss_max; /* In percent. */
+        span rtt_max; /* Limit for the mean round-trip time; 0 for no limit. */
+        int size;     /* Bytes of data per packet. */
 };
 
 struct check_tls {
-        char *name;  /* asked for by SNI; NULL: none */
-        int days;    /* the certificate must last */
-        bool verify; /* and be good for `name` */
-        char *ca;    /* file of who may have signed it; NULL: what the system trusts */
+        char *name;  /* Server name for SNI, or NULL. */
+        int days;    /* Minimum remaining validity of the certificate. */
+        bool verify; /* The certificate must be valid for `name`. */
+        char *ca;    /* CA file; NULL for the system's trust store. */
 };
 
 enum dns_type { DNS_A, DNS_AAAA, DNS_CNAME, DNS_MX, DNS_NS, DNS_PTR, DNS_SOA, DNS_SRV, DNS_TXT };
 
 struct check_dns {
         char *name;
-        int type;      /* enum dns_type */
-        char **expect; /* the answers must be among these; NULL: any answer will do */
-        bool others;   /* other answers may stand beside one of these */
+        int type;      /* An enum dns_type. */
+        char **expect; /* Accepted answers; NULL accepts any. */
+        bool others;   /* Other answers are allowed if one is in `expect`. */
 };
 
 enum command_style { COMMAND_EXIT, COMMAND_NAGIOS, COMMAND_MON };
@@ -109,122 +111,126 @@ enum command_warning { WARNING_WORKS, WARNING_FAILS };
 
 struct check_command {
         char **argv;
-        int style;          /* enum command_style */
-        int warning;        /* enum command_warning; nagios: what exit status 1 says */
-        char **hosts;       /* mon: appended to the arguments; NULL: none */
-        char **environment; /* NAME=VALUE */
-        char *user;         /* USER or USER:GROUP that runs the command; NULL: the checker's account */
-        bool weight;        /* its first line is the weight of the server, in percent of its own */
+        int style;          /* An enum command_style. */
+        int warning;        /* An enum command_warning: the meaning of Nagios exit status 1. */
+        char **hosts;       /* Hosts that are appended to the arguments, or NULL. */
+        char **environment; /* NAME=VALUE strings. */
+        char *user;         /* USER or USER:GROUP that runs the command; NULL for the checker's account. */
+        bool weight;        /* The first line of output scales the real server's weight, in percent. */
 };
 
 struct check_file {
         char *path;
-        span age_max; /* since it was last changed; 0: any */
-        int size_min; /* bytes */
+        span age_max; /* Maximum time since the last modification; 0 for no limit. */
+        int size_min; /* In bytes. */
 };
 
-/* A program that says by the time of a file that it lives: haven_beat() of libhaven. */
+/* A program shows that it is alive by updating the modification time of a file, as haven_beat() in libhaven
+ * does. */
 struct check_heartbeat {
         char *path;
         span age_max;
 };
 
 struct check_disk {
-        char *path;        /* anything on that file system */
-        int free_min;      /* percent an ordinary user may still write */
-        int inodes_min;    /* percent; of file systems that count none, any will do */
-        int64_t space_min; /* bytes; 0: any */
+        char *path;        /* Any path on the file system. */
+        int free_min;      /* Percentage of space available to unprivileged users. */
+        int inodes_min;    /* In percent; ignored if the file system does not count inodes. */
+        int64_t space_min; /* In bytes; 0 for no limit. */
 };
 
 enum load_minutes { LOAD_1, LOAD_5, LOAD_15 };
 
 struct check_load {
-        int percent_max; /* of the processors; above 100 some have to wait */
-        int minutes;     /* enum load_minutes, that it is the mean of */
+        int percent_max; /* Load average as a percentage of the CPU count. */
+        int minutes;     /* An enum load_minutes: the averaging period. */
 };
 
 struct check_process {
         char *program;
-        int least; /* of them */
+        int least; /* Minimum number of processes. */
 };
 
 enum login_tls { LOGIN_TLS_NONE, LOGIN_TLS_STARTTLS, LOGIN_TLS_TLS };
 
-/* Servers that one logs into: ftp, smtp, imap, pop3, ldap, redis. */
+/* Options for the protocols with a login: ftp, smtp, imap, pop3, ldap and redis. */
 struct check_login {
-        char *user, *password;   /* NULL: it is not logged in; ftp: as anonymous */
-        int tls;                 /* enum login_tls; redis: 0 or 1, from the first byte */
-        int days;                /* the certificate must last; not ldap, not redis */
-        bool verify;             /* the certificate must be good for the name, or the address */
-        char *name;              /* that is asked for in TLS; NULL: the address */
-        char *ca;                /* file of who may have signed it; NULL: what the system trusts */
-        char *certificate, *key; /* redis: files of our own; NULL: none. key NULL: in the certificate's */
-        char *base;              /* ldap: the entry that is asked for; NULL: the server's own */
-        char *path;              /* ftp: a file that is fetched; NULL: none */
-        char *expect;            /* ftp: regular expression for it; NULL: whatever it holds */
+        char *user, *password;   /* If NULL, there is no login; ftp logs in anonymously. */
+        int tls;                 /* An enum login_tls. For redis, 0 or 1, where 1 means implicit TLS. */
+        int days;                /* Minimum remaining validity of the certificate; not for ldap or redis. */
+        bool verify;             /* The certificate must be valid for `name`, or else for the address. */
+        char *name;              /* TLS server name; NULL for the address. */
+        char *ca;                /* CA file; NULL for the system's trust store. */
+        char *certificate, *key; /* For redis: client certificate and key files, as in struct check_http. */
+        char *base;              /* For ldap: the entry to look up; NULL for the server's root entry. */
+        char *path;              /* For ftp: a file to download, or NULL. */
+        char *expect;            /* For ftp: regular expression for that file; NULL accepts any content. */
 };
 
-/* Database servers that are asked in SQL. */
+/* Options for the checks that run an SQL query. */
 struct check_sql {
         char *user;
-        char *password, *password_file; /* at most one of them; NULL: none */
-        char *database;                 /* NULL: none */
-        int tls;                        /* enum login_tls; LOGIN_TLS_TLS is neither's */
-        bool verify;                    /* the certificate must be good for the address */
-        char *ca;                       /* file of who may have signed it */
+        char *password, *password_file; /* At most one is set. */
+        char *database;                 /* May be NULL. */
+        int tls;                        /* An enum login_tls, but never LOGIN_TLS_TLS. */
+        bool verify;                    /* The certificate must be valid for the address. */
+        char *ca;                       /* CA file. */
         char *query;
-        char *expect; /* regular expression for its first value; NULL: any answer */
+        char *expect; /* Regular expression for the first value of the result; NULL accepts any. */
 };
 
-/* Somebody else looks, and says by a trap of mon's what he sees. */
+/* A passive check: an external program reports the result by sending a trap in the format of mon. */
 struct check_trap {
-        char *group, *service; /* that are named in it */
-        char *user, *password; /* NULL: any */
-        span within;           /* there must be one; 0: need not */
-        span lasts;            /* a failure; 0: until the next trap */
+        char *group, *service; /* Names that the trap must contain. */
+        char *user, *password; /* NULL accepts any. */
+        span within;           /* Maximum time between traps; 0 for no limit. */
+        span lasts;            /* Duration of a reported failure; 0 means until the next trap. */
 };
 
 enum sip_transport { SIP_UDP, SIP_TCP };
 
 struct check_sip {
-        char *uri;     /* whom it asks for; NULL: the server itself, sip:ADDRESS:PORT */
-        int transport; /* enum sip_transport */
+        char *uri;     /* Request URI; NULL for sip:ADDRESS:PORT. */
+        int transport; /* An enum sip_transport. */
         struct status_ranges status;
 };
 
 struct check_radius {
-        char *user, *password; /* password NULL: an empty one */
-        char *secret;          /* that this node shares with the server */
+        char *user, *password; /* A NULL password is sent as an empty one. */
+        char *secret;          /* The secret that this node shares with the server. */
 };
 
 struct check_interface {
         char *device;
-        int speed_min; /* Mbit/s; 0: any */
+        int speed_min; /* In Mbit/s; 0 accepts any speed. */
 };
 
-/* How far a server's copy of mirrored files is behind. */
+/* Checks the replication lag of a server's copy of a mirrored directory. */
 struct check_mirror {
-        char *path;  /* of the tree, as the mirror's owner has it */
-        span behind; /* so long something may be missing */
-        int files;   /* so many missing ones do not count */
+        char *path;  /* The mirrored directory, as named on the primary. */
+        span behind; /* Maximum replication lag. */
+        int files;   /* Number of missing files that is tolerated. */
 };
 
 struct config_check {
         enum check_kind kind;
-        char name[NAME_SIZE]; /* unique among its neighbours; default: the kind */
-        uint32_t id;          /* of a group's or a node's: see number.h */
+        char name[NAME_SIZE]; /* Unique within the enclosing section; defaults to the type's name. */
+        uint32_t id;          /* Set for the checks of groups and nodes; see number.h. */
         struct config_place place;
         span interval;
-        span quick; /* from one look to the next while the newest disagree with the state */
+        span quick; /* Interval while the latest results contradict the current state. */
         span timeout;
-        int fall;         /* failures in a row that make it down */
-        int rise;         /* successes in a row that make it up */
-        int penalty;      /* of a node's: by which it is less preferred while this is down; 0: it is unfit */
-        struct ip source; /* what it speaks from; family 0: the kernel's choice */
-        struct ip ip;     /* whom it speaks to; family 0: the kind needs none, or its url or `host` says */
-        char *host;       /* a name that is looked up before each look, in place of `ip`; NULL: none */
+        int fall; /* Consecutive failures before the check is down. */
+        int rise; /* Consecutive successes before the check is up. */
+        /* Subtracted from the node's preference while the check is down. If 0, the node becomes ineligible
+         * instead. */
+        int penalty;
+        struct ip source; /* Source address; with family 0, the kernel chooses. */
+        /* Target address; family 0 if the type needs none, or if the URL or `host` names the target. */
+        struct ip ip;
+        char *host; /* Host name that is resolved before each probe and replaces `ip`; or NULL. */
         uint16_t port;
-        union { /* by kind; what is pointed to is the check's own */
+        union { /* Selected by `kind`. The check owns all memory that the members point to. */
                 struct check_tcp tcp;
                 struct check_http http;
                 struct check_icmp icmp;
@@ -247,27 +253,32 @@ struct config_check {
 };
 
 const char *check_kind_name(enum check_kind kind);
-/* -EINVAL: no such kind. */
+/* Looks up a type by name. Returns 0, or -EINVAL if the name is unknown. */
 int check_kind_parse(const char *name, enum check_kind *ret_kind);
 
-/* Whether this haven was built with what it needs. */
+/* Returns true if this build includes the libraries that the type needs. */
 bool check_kind_is_built(enum check_kind kind);
 
-/* Fills in every default. The rest is zero. */
+/* Initializes `c` with the defaults of its type, and zeroes all other fields. */
 void check_init(struct config_check *c, enum check_kind kind);
-/* A copy with memory of its own. -E2BIG as check_encode(). */
+/* Makes a deep copy, which the caller releases with check_done(). Returns 0, or an error of
+ * check_encode(). */
 int check_copy(const struct config_check *from, struct config_check *ret_copy);
-/* Frees what it points to; all zero is fine. */
+/* Frees the memory that `c` points to, but not `c` itself. Accepts a zeroed struct. */
 void check_done(struct config_check *c);
 
-/* What it looks at: its url, or "tcp 10.0.0.1:80". Returns `text`. */
+/* Buffer size for check_target(). */
 #define CHECK_TARGET 400
+/* Describes the check's target, for example its URL or "tcp 10.0.0.1:80". Returns `text`. */
 const char *check_target(const struct config_check *c, char text[static CHECK_TARGET]);
 
-/* The definition as bytes, all but name and place: first the rhythm (what every kind has), then what is
- * looked at, so that two definitions are compared by them. Returns how many, of which *ret_rhythm are the
- * rhythm; -E2BIG when they are more than CHECK_BYTES_MAX; -EINVAL when something required is missing. */
+/* Maximum size of an encoded check. */
 #define CHECK_BYTES_MAX 6000
+/* Serializes the definition, except for its name and position. Two definitions can be compared by their
+ * bytes. The first `*ret_rhythm` bytes hold the settings that all types share, such as the timing; the type
+ * and its options follow. Returns the total length, -E2BIG if it would exceed CHECK_BYTES_MAX, or -EINVAL if
+ * a required setting is missing. */
 int check_encode(const struct config_check *c, uint8_t bytes[static CHECK_BYTES_MAX], size_t *ret_rhythm);
-/* 0, or -EBADMSG for bytes that are no definition, or one that the configuration would refuse. */
+/* Decodes the output of check_encode(). The caller releases the result with check_done(). Returns 0, or
+ * -EBADMSG if the bytes are malformed or contain a value that a configuration file could not contain. */
 int check_decode(const uint8_t *bytes, size_t size, struct config_check *ret_check);

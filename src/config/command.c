@@ -1,3 +1,4 @@
+/* Parses and formats the command strings in a configuration file. */
 #include "config/command.h"
 
 #include "config/characters.h"
@@ -10,7 +11,7 @@
 
 struct splitter {
         const char *at;
-        char *word; /* room for the whole text */
+        char *word; /* The current argument; large enough for the whole input. */
         size_t length;
         char **argv;
         size_t argc;
@@ -35,7 +36,8 @@ static bool refuse_shell(struct splitter *s, char c)
 
 #define DASHES "\u2010\0\u2011\0\u2012\0\u2013\0\u2014\0\u2212\0"
 
-/* What an editor or a web page made of a quote, a blank or the sign before an option. */
+/* Rejects a typographic quote, space or option dash, as inserted by editors and web pages. Returns true if it
+ * found one. */
 static bool refuse_misleading(struct splitter *s)
 {
         char trap[TRAP_TEXT];

@@ -1,13 +1,16 @@
-/* command.h - a command as one text, split into words as a shell does, and put together again.
+/* Splits a command string into arguments with shell-like quoting, and joins arguments into a string again.
  *
- * Blanks part words; '...' and "..." keep them together; a backslash takes the next character as it is.
- * No shell runs: what only a shell could do (variables, pipes, redirections) is refused, not passed on. */
+ * Spaces separate arguments. Single and double quotes keep text together, and a backslash escapes the next
+ * character. Commands are not run by a shell, so syntax that needs one (variables, pipes, redirections) is
+ * rejected instead of being passed on literally. */
 #pragma once
 
 #include <stddef.h>
 
-/* The words, NULL-terminated; free with command_free(). NULL, and what would be right, if it is none. */
+/* Returns a NULL-terminated argument list, which the caller frees with command_free(). The first argument
+ * must be an absolute path. On error, returns NULL and writes the reason to `why`. */
 char **command_split(const char *text, char *why, size_t why_size);
+/* Frees any NULL-terminated list of allocated strings. Accepts NULL. */
 void command_free(char **argv);
-/* A text that command_split() splits into the same words. The caller frees it. */
+/* Returns a string that command_split() splits into `argv`. The caller frees it. */
 char *command_join(char *const *argv);

@@ -1,3 +1,5 @@
+/* Loads and frees a configuration, and answers queries about it. Loading runs these stages: read.h, build.h,
+ * judge.h and digest.h. */
 #include "config/config.h"
 
 #include "base/text.h"
@@ -116,7 +118,7 @@ bool config_may_split(const struct config *c)
         return c->node_count > 0 && c->node_count % 2 == 0 && !arbiter_kind_is_strong(c->arbiter.kind);
 }
 
-/* Paths to a disk fail over within some seconds (fast_io_fail_tmo of most is 5 s). */
+/* Multipath storage switches paths within a few seconds; fast_io_fail_tmo is usually 5 s. */
 #define DISK_DEAD span_s(5)
 
 span config_disk_dead(const struct config *c)
@@ -124,8 +126,8 @@ span config_disk_dead(const struct config *c)
         return c->arbiter.disk_dead.us ? c->arbiter.disk_dead : DISK_DEAD;
 }
 
-/* A reload takes a table of a director over in one turn of the core, in which no heartbeat leaves it: measured, 1000
- * services with ten servers each hold it for 65 ms. */
+/* Estimates how long a reload blocks the event loop. A reload takes over a director's table in one iteration,
+ * during which no heartbeat is sent. The measured time for 1000 services with ten servers each is 65 ms. */
 static span reload_holds(const struct config *c)
 {
         size_t rows = 0;
@@ -140,7 +142,8 @@ static span reload_holds(const struct config *c)
         return span_us((int64_t)rows * 8);
 }
 
-/* A core that follows another has no lease of its own before it has adopted all addresses: measured, 150 ms for a thousand. */
+/* Estimates how long a restarted haven-core needs to adopt all virtual IPs, before which it has no lease of
+ * its own. The measured time for 1000 addresses is 150 ms. */
 static span restart_holds(const struct config *c)
 {
         int64_t addresses = 0;
@@ -151,9 +154,9 @@ static span restart_holds(const struct config *c)
         return span_us(addresses * 150);
 }
 
-/* Below that heartbeats would have to come more often than with 100/500 ms: that is somebody's wish, not a default. Where a
- * death that was none costs more than a moment, or where each vote is a write to somebody's disk, half a second is not too
- * long to be sure. */
+/* A timeout below PACE_CHEAP needs more than the default ten heartbeats per second, so the user must ask for
+ * it explicitly. The bound is at least 500 ms where a false failure detection is expensive, or where each
+ * vote requires a disk write. */
 span config_dead_least(const struct config *c)
 {
         span cheap = c->dead_least.us > 0 ? c->dead_least : PACE_CHEAP;
@@ -161,10 +164,11 @@ span config_dead_least(const struct config *c)
                     c->arbiter.kind == ARBITER_ETCD || c->arbiter.kind == ARBITER_FENCE;
 
         for (size_t i = 0; i < c->group_count; i++)
-                slow |= !!config_copy(&c->group[i]); /* a database that pauses is no copy that is gone */
+                /* A database that pauses must not be taken for a lost replica. */
+                slow |= !!config_copy(&c->group[i]);
         if (slow)
                 return span_max(cheap, span_ms(500));
-        /* who names the bound may know that the nodes are faster */
+        /* A user who sets the bound may know that the nodes restart faster than the estimate. */
         span holds = c->dead_least.us > 0 ? reload_holds(c) : span_max(reload_holds(c), restart_holds(c));
         return pace_shortest(holds, cheap, PACE_MOST, true);
 }
@@ -219,7 +223,8 @@ int config_find_watch(const struct config *c, const char *name)
         return -1;
 }
 
-/* The text of `n` characters among names that lie `size` apart, or -1. */
+/* Returns the index of the name that equals the first `n` characters of `text`, or -1. The names are `size`
+ * bytes apart. */
 static int find_in(const void *names, size_t count, size_t size, const char *text, size_t n)
 {
         for (size_t i = 0; i < count; i++) {

@@ -1,3 +1,4 @@
+/* Compares two configurations section by section, and decides which changes a running cluster can reload. */
 #include "config/difference.h"
 
 #include "config/ocf.h"
@@ -7,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* It is shown on terminals and goes into the log. */
+/* Prints one changed setting. Secrets are masked, because the line is shown on terminals and logged. */
 static void tell_change(const struct word *w, const char *old, const char *fresh, const char *who, FILE *to)
 {
         /* Some settings print nothing for their default. */
@@ -22,7 +23,8 @@ static void tell_change(const struct word *w, const char *old, const char *fresh
         free(y);
 }
 
-/* Compares word by word, as they would be written. With `to`, writes each difference. */
+/* Compares the settings of one section in their printed form, and returns the number of differences. Prints
+ * each difference unless `to` is NULL. */
 static int compare(const char *section, const char *kind, const struct target *a, const struct target *b,
                    const char *who, FILE *to)
 {
@@ -96,7 +98,7 @@ static int tell(FILE *to, const char *group, const char *kind, const char *name,
         return 1;
 }
 
-/* The order of starting, of those that both have. */
+/* Reports a change in the start order of the resources that both groups have. */
 static int compare_order(const struct config_group *a, const struct config_group *b, FILE *to)
 {
         const struct config_resource *last = NULL;
@@ -133,7 +135,7 @@ static int compare_resources(const struct config_group *a, const struct config_g
         return count + compare_order(a, b, to);
 }
 
-/* `who`: "group web", "node alpha". */
+/* Compares two lists of checks. `owner` is a label such as "group web" or "node alpha". */
 static int compare_checks(const struct checks *a, const struct checks *b, const char *owner, FILE *to)
 {
         char who[128];
@@ -178,7 +180,7 @@ bool config_group_equal(const struct config *a, const struct config_group *x, co
         return compare_group(a, x, b, y, NULL) == 0;
 }
 
-/* Of a list of structs that begin with a name: the one called so, or NULL. */
+/* Searches an array of structs whose first member is a name. Returns NULL if there is no match. */
 static const void *find_named(const void *list, size_t count, size_t size, const char *name)
 {
         for (size_t i = 0; i < count; i++) {
@@ -368,7 +370,7 @@ int config_difference(const struct config *old, const struct config *fresh, FILE
         int count = compare("cluster", NULL, &x, &y, "cluster", to);
 
         if (old->no_times != fresh->no_times &&
-            same_times(old, fresh)) { /* else there is a line that says more */
+            same_times(old, fresh)) { /* If the times differ, a more specific line has been printed. */
                 fprintf(to, "cluster: heartbeat and dead are %s\n",
                         fresh->no_times ? "no longer set explicitly" : "now set explicitly");
                 count++;
@@ -405,9 +407,9 @@ int config_difference(const struct config *old, const struct config *fresh, FILE
         return count + compare_watches(old, fresh, to) + compare_alerts(old, fresh, to);
 }
 
-/* --- what a running cluster cannot take --- */
+/* Changes that need special handling in a running cluster. */
 
-/* Whether the node is heard by the same means. */
+/* Returns true if the node has the same link settings in both configurations. */
 static bool same_links(const struct config *a, const struct config_node *x, const struct config *b,
                        const struct config_node *y)
 {
@@ -451,7 +453,7 @@ static bool same_end(const struct config *a, const struct config *b, int link, i
         return strcmp(s->device, t->device) == 0 && s->baud == t->baud;
 }
 
-/* Its number is the same, too: nodes speak of links by their numbers. */
+/* The link must also keep its index, because nodes identify links to each other by index. */
 bool config_link_stays(const struct config *old, const struct config *fresh, int link, int self, int node)
 {
         return (size_t)link < old->link_count && (size_t)link < fresh->link_count &&
@@ -460,7 +462,7 @@ bool config_link_stays(const struct config *old, const struct config *fresh, int
                same_end(old, fresh, link, node, self);
 }
 
-/* How many that `a` has are not in `b`. */
+/* Counts the nodes of `a` that are not in `b`, and prints a line for each unless `to` is NULL. */
 static int missing(const struct config *a, const struct config *b, const char *what, FILE *to)
 {
         int count = 0;

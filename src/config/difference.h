@@ -1,4 +1,5 @@
-/* difference.h - what a reload would change, for people and for those who change only that. */
+/* Compares two configurations, to tell the operator what a reload would change, and to let haven-core
+ * recreate only the changed parts. */
 #pragma once
 
 #include "config/config.h"
@@ -9,17 +10,19 @@ bool config_resource_equal(const struct config_resource *a, const struct config_
 bool config_group_equal(const struct config *a, const struct config_group *x, const struct config *b,
                         const struct config_group *y);
 
-/* Writes a line for each difference ("group web: failback auto -> manual") and returns how many there are. */
+/* Writes one line for each difference, such as "group web: failback auto -> manual". Returns the number of
+ * differences. */
 int config_difference(const struct config *old, const struct config *fresh, FILE *to);
 
-/* How many nodes come or go; with a line for each, unless `to` is NULL. */
+/* Returns the number of added and removed nodes. Writes one line for each unless `to` is NULL. */
 int config_nodes_difference(const struct config *old, const struct config *fresh, FILE *to);
-/* Whether all nodes that are in both hear each other by the same means. */
+/* Returns true if the nodes that are in both configurations have the same heartbeat links in both. */
 bool config_links_equal(const struct config *old, const struct config *fresh);
-/* Whether these two hear each other by this link whichever of the files each of them has. The nodes of both
- * are numbered alike. */
+/* Returns true if `self` and `node` can communicate over `link` regardless of which of the two configurations
+ * each of them uses. The nodes must be numbered alike in both. */
 bool config_link_stays(const struct config *old, const struct config *fresh, int link, int self, int node);
 
-/* Whether a running cluster can take it; reports each thing that needs a restart instead. */
+/* Returns true if a running cluster can reload `fresh`. Reports each change that requires a restart
+ * instead. */
 bool config_reload_possible(const struct config *old, const struct config *fresh,
                             config_mistake_fn *on_mistake, void *user);

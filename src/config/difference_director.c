@@ -1,4 +1,5 @@
-/* What differs between two directors: pool by pool, and service by service, as they are written. */
+/* Compares two directors for difference.c. Pools and virtual services are compared by the digests of their
+ * printed form. */
 #include "config/print_inside.h"
 
 #include <string.h>
@@ -10,8 +11,8 @@ static int tell(FILE *to, const char *who, const char *kind, const char *name, c
         return 1;
 }
 
-/* The i-th of `count`, beginning with the one where its like stands in the other file: of thousands, nearly
- * all have kept their place. */
+/* Returns the i-th index of a search that starts at `place`, the item's position in the other configuration.
+ * Among thousands of items nearly all keep their position, so the first index usually matches. */
 static size_t from(size_t place, size_t i, size_t count)
 {
         return (place + i) % count;

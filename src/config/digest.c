@@ -1,3 +1,5 @@
+/* Computes FNV-1a digests of the canonical configuration text, of the membership, and of each pool and
+ * virtual service. */
 #include "config/digest.h"
 
 #include "config/print_inside.h"
@@ -15,14 +17,15 @@ static uint64_t fnv64(uint64_t hash, const char *text, size_t n)
         return hash;
 }
 
-/* Whether the value is the row's default. That of the alert types is "{a, b}", with those of ALERT_DEFAULT. */
+/* Returns true if the value is the setting's default. The default for an alert's `on` setting is the list of
+ * events in ALERT_DEFAULT. */
 static bool is_default(const struct word *w, const char *value, size_t n)
 {
         if (w->choices != alert_events)
                 return strlen(w->fallback) == n && memcmp(w->fallback, value, n) == 0;
         for (size_t i = 0; ALERT_DEFAULT & 1U << i; i++) {
                 size_t length = strlen(w->choices[i]);
-                value += i ? 2 : 1; /* "{" or ", " */
+                value += i ? 2 : 1; /* Skip "{" or ", ". */
                 if (strncmp(value, w->choices[i], length) != 0)
                         return false;
                 value += length;
@@ -30,7 +33,8 @@ static bool is_default(const struct word *w, const char *value, size_t n)
         return *value == '}';
 }
 
-/* As the first release would have written the line. */
+/* Adds a line to the hash in the form that the first release would have printed. A newer setting that has its
+ * default value is left out. */
 static void add_line(void *user, const struct walk_line *line)
 {
         uint64_t *hash = user;
@@ -56,7 +60,8 @@ static uint64_t digest_text(const char *text)
         return hash;
 }
 
-/* Pools and virtual services are compared by what they would be written as: there may be thousands. */
+/* Computes a digest of each pool and virtual service from its printed form, so that thousands of them can be
+ * compared quickly. */
 static void digest_director(const struct config *c, struct config_director *d)
 {
         char *text = NULL;
@@ -88,7 +93,7 @@ static void digest_members(struct config *c)
         for (size_t i = 0; i < c->node_count; i++)
                 members = fnv64(members, c->node[i].name, strlen(c->node[i].name) + 1);
         members = fnv64(members, arbiter, strlen(arbiter));
-        /* a vote on another disk is none on this one: such nodes are no cluster */
+        /* Nodes that vote on different disks must not form one cluster. */
         members = fnv64(members, c->arbiter.device, strlen(c->arbiter.device));
         c->members_digest = (uint32_t)(members ^ members >> 32);
         vote = fnv64(vote, c->arbiter.device, strlen(c->arbiter.device));

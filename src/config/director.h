@@ -1,5 +1,5 @@
-/* director.h - what a configuration says of load balancing: pools of real servers, and the virtual services
- * that they stand behind. Part of config.h. */
+/* The configuration of load balancing: pools of real servers, and the virtual services that use them. Part of
+ * config.h. */
 #pragma once
 
 #include "base/instant.h"
@@ -11,53 +11,53 @@
 
 struct plan_made;
 
-#define POOLS_MAX      1024 /* in one director */
+#define POOLS_MAX      1024 /* Per director. */
 #define VIRTUALS_MAX   1024
-#define SERVERS_MAX    1024  /* in one pool */
-#define REALS_MAX      16384 /* in all pools of a configuration */
-#define SCHEDULER_SIZE 16    /* IP_VS_SCHEDNAME_MAXLEN, with the end */
+#define SERVERS_MAX    1024  /* Per pool. */
+#define REALS_MAX      16384 /* In all pools of a configuration. */
+#define SCHEDULER_SIZE 16    /* IP_VS_SCHEDNAME_MAXLEN, including the NUL. */
 
 /* How packets reach the real server. */
 enum forward { FORWARD_MASQ, FORWARD_DIRECT, FORWARD_TUNNEL };
 enum tunnel { TUNNEL_IPIP, TUNNEL_GUE, TUNNEL_GRE };
 enum tunnel_checksum { TUNNEL_NO_CHECKSUM, TUNNEL_CHECKSUM, TUNNEL_REMOTE_CHECKSUM };
 
-/* The commands that run when a real server or a virtual service changes its state; NULL: none. */
+/* The commands that run when a real server or a virtual service changes its state. Each may be NULL. */
 struct config_hooks {
         char **on_up, **on_down;
 };
 
-/* What a real server is; in a pool, what those are that say nothing else. */
+/* The settings of a real server. A pool uses the same struct for the defaults of its servers. */
 struct config_real {
-        char name[64]; /* "10.0.0.11:80", canonical */
+        char name[64]; /* Canonical form, such as "10.0.0.11:80". */
         struct config_place place;
         struct ip ip;
-        uint16_t port; /* 0: the virtual service's */
+        uint16_t port; /* 0 uses the virtual service's port. */
         enum forward forward;
         enum tunnel tunnel;
-        uint16_t tunnel_port; /* GUE */
+        uint16_t tunnel_port; /* For GUE. */
         enum tunnel_checksum checksum;
         int weight;
-        int upper, lower;          /* connections; 0: no limit */
-        struct config_hooks hooks; /* not copied from the pool */
+        int upper, lower;          /* Connection thresholds; 0 for no limit. */
+        struct config_hooks hooks; /* Not inherited from the pool. */
 };
 
-/* A check of a pool: one for each server, in their order. */
+/* A check of a pool, with one instance for each real server. */
 struct config_pool_check {
         struct config_place place;
-        char *text;                  /* its words as they are printed, a line each */
-        struct config_check **check; /* of each server */
+        char *text;                  /* The settings in printed form, one per line. */
+        struct config_check **check; /* Indexed like config_pool.server. */
 };
 
 struct config_pool {
         char name[32];
         struct config_place place;
-        struct config_real all; /* for those that say nothing else */
+        struct config_real all; /* Defaults for the pool's servers. */
         size_t server_count;
         struct config_real *server;
         size_t check_count;
         struct config_pool_check *check;
-        uint64_t digest; /* of all that; once the whole configuration is good */
+        uint64_t digest; /* Covers the whole pool; set once the configuration has been validated. */
 };
 
 enum failed_server { FAILED_SERVER_REMOVE, FAILED_SERVER_QUIESCE };
@@ -65,43 +65,43 @@ enum virtual_protocol { TRANSPORT_TCP, TRANSPORT_UDP, TRANSPORT_SCTP };
 enum ip_version { IP_VERSION_4, IP_VERSION_6 };
 
 struct config_virtual {
-        char name[64]; /* "10.0.0.111:80", "mark:7", canonical */
+        char name[64]; /* Canonical form, such as "10.0.0.111:80" or "mark:7". */
         struct config_place place;
-        struct ip ip; /* family 0: by mark */
+        struct ip ip; /* Family 0 if the service is selected by firewall mark. */
         uint16_t port;
         uint32_t mark;
-        enum ip_version version; /* of a mark */
+        enum ip_version version; /* For a firewall mark. */
         enum virtual_protocol transport;
         char scheduler[SCHEDULER_SIZE];
-        unsigned flags; /* bits by scheduler_flags of words.h */
+        unsigned flags; /* Bits in the order of scheduler_flags in words.h. */
         bool one_packet;
-        span persistence; /* 0: not persistent */
-        int mask_bits;    /* 0: each client by itself */
+        span persistence; /* 0 disables persistence. */
+        int mask_bits;    /* Prefix length for persistence; 0 treats each client separately. */
         char retriever[SCHEDULER_SIZE];
-        char **pool; /* names, NULL-terminated */
+        char **pool; /* NULL-terminated list of pool names. */
         struct config_real fallback;
         bool has_fallback;
         enum failed_server failed;
         span slow_start;
-        int quorum, quorum_down; /* quorum_down 0: as quorum */
+        int quorum, quorum_down; /* If `quorum_down` is 0, it is set to `quorum`. */
         struct config_hooks hooks;
-        uint64_t digest; /* as a pool's */
+        uint64_t digest; /* As in struct config_pool. */
 };
 
 enum config_backend { BACKEND_IPVS, BACKEND_NFT, BACKEND_AUTO };
 
 struct config_director {
         size_t node_count;
-        uint32_t node_id[16];    /* of the nodes of its group: they check the servers, the others do not */
-        char sync_interface[16]; /* empty: connections are not told to the standby */
+        uint32_t node_id[16];    /* The nodes of the director's group. Only these check the real servers. */
+        char sync_interface[16]; /* If empty, connections are not synchronized to the standby node. */
         int sync_id;
         bool sweep;
         enum config_backend backend;
-        bool masquerade;   /* nftables only */
-        char **ldirectord; /* paths of files as ldirectord.cf(5), NULL-terminated; NULL: none */
+        bool masquerade;   /* For nftables only. */
+        char **ldirectord; /* NULL-terminated list of ldirectord.cf(5) files, or NULL. */
         size_t pool_count;
         struct config_pool *pool;
         size_t virtual_count;
         struct config_virtual *virtual;
-        struct plan_made *made; /* director/plan.h: NULL, but while a reload comes into force */
+        struct plan_made *made; /* See director/plan.h. NULL except while a reload is being applied. */
 };

@@ -1,4 +1,4 @@
-/* Classifies the agents of the fence-agents package by name. */
+/* Classifies the agents of the fence-agents package and the STONITH plugins of cluster-glue by name. */
 #include "config/fence_agents.h"
 
 #include "base/text.h"

@@ -1,18 +1,21 @@
-/* fence_agents.h - what haven knows about fence agents by their names. `program` is a name or a path. */
+/* Classifies fence agents by their names. In all functions, `program` is a name or a path. */
 #pragma once
 
 #include <stdbool.h>
 
-/* Whether the agent cuts a node off from its storage or network, whatever its metadata says. The node keeps running. */
+/* Returns true if the agent cuts a node off from its storage or network and leaves it running, regardless of
+ * what the agent's metadata says. */
 bool fence_agent_is_fabric(const char *program);
-/* Whether the agent talks to the management controller (BMC) of one machine, so that its address alone selects the machine. */
+/* Returns true if the agent talks to the management controller (BMC) of one machine, so that its address
+ * alone selects the machine. */
 bool fence_agent_is_bmc(const char *program);
-/* The name of the program without its directory. */
+/* Returns the name of the program without its directory. */
 const char *fence_agent_name(const char *program);
-/* "external/ipmi" for "stonith:external/ipmi"; NULL if the agent is not a STONITH plugin of cluster-glue. */
+/* Returns "external/ipmi" for "stonith:external/ipmi", or NULL if the agent is not a STONITH plugin of
+ * cluster-glue. */
 const char *fence_agent_plugin(const char *program);
 bool fence_plugin_is_name(const char *plugin);
-/* Whether the agent is a STONITH plugin that talks to the management controller of one machine. */
+/* Returns true if the agent is a STONITH plugin that talks to the management controller of one machine. */
 bool fence_agent_is_bmc_plugin(const char *program);
-/* Whether the agent is a STONITH plugin that can report success while the node is running. */
+/* Returns true if the agent is a STONITH plugin that can report success while the node is running. */
 bool fence_agent_is_for_tests(const char *program);

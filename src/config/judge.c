@@ -1,3 +1,5 @@
+/* The entry point of validation. This file covers timing, virtual IPs, groups, the arbiter, fence devices and
+ * the web section, and calls the other judge_*.c files for the rest. */
 #include "config/judge.h"
 
 #include "base/text.h"
@@ -19,7 +21,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Where a word stands, or the section that should hold it. */
+/* Returns the position of a setting, or of its section if the setting is absent. */
 static struct config_place place_of(const struct tree *t, const char *section, const char *word)
 {
         const struct entry *e = entry_find(t->root, section);
@@ -28,7 +30,7 @@ static struct config_place place_of(const struct tree *t, const char *section, c
         return w ? w->place : e ? e->place : (struct config_place){0};
 }
 
-/* --- durations --- */
+/* Timing. */
 
 static void judge_durations(struct tree *t, const struct config *c)
 {
@@ -77,8 +79,8 @@ static void judge_least(struct tree *t, const struct config *c)
                              wanted, span_format(config_dead_least(c), possible));
 }
 
-/* Measured, an address's lifetime of one second ends after up to 1.24 s; by the kernel's source, up to two.
- */
+/* An address with a lifetime of one second was measured to expire after up to 1.24 s. According to the kernel
+ * source, it can take up to 2 s. */
 #define UNGATED_WAIT_LEAST span_ms(2500)
 
 static void judge_gate(struct tree *t, const struct config *c)
@@ -101,7 +103,7 @@ static void judge_gate(struct tree *t, const struct config *c)
                              span_format(c->ungated_wait, wait), span_format(UNGATED_WAIT_LEAST, least));
 }
 
-/* --- addresses --- */
+/* Addresses. */
 
 static bool all_host_bits(const struct config_resource *r, uint8_t value)
 {
@@ -111,7 +113,7 @@ static bool all_host_bits(const struct config_resource *r, uint8_t value)
         return true;
 }
 
-/* What goes with it: its label and routes. */
+/* Validates the label and the routes of a virtual IP. */
 static void judge_belongings(struct tree *t, const struct config_resource *r)
 {
         char text[IP_TEXT], route[ROUTE_TEXT];
@@ -219,7 +221,8 @@ static bool has_cgroup(enum resource_kind kind)
                kind == RESOURCE_FILESYSTEM || kind == RESOURCE_NFS || kind == RESOURCE_GLUSTER;
 }
 
-/* Whether two resources are one thing in the world: then there is a mistake in having both. */
+/* Returns the reason why two resources conflict because they control the same underlying object, or NULL if
+ * they do not conflict. */
 static const char *conflict(const struct config_group *g, const struct config_resource *r,
                             const struct config_group *og, const struct config_resource *o)
 {
@@ -246,7 +249,7 @@ static const char *conflict(const struct config_group *g, const struct config_re
         return NULL;
 }
 
-/* The later of two in the order of the files is the mistake. */
+/* Reports a conflict at the position of `r`, which must be the later of the two resources in the files. */
 static void report_conflict(struct tree *t, const struct config_resource *r, const struct config_group *og,
                             const struct config_resource *o, const char *why)
 {
@@ -283,7 +286,7 @@ static void judge_doubles(struct tree *t, const struct config *c, size_t group, 
                 }
 }
 
-/* --- groups --- */
+/* Groups. */
 
 static bool all_can_be_fenced(const struct config *c, const struct config_group *g)
 {
@@ -368,7 +371,7 @@ static void judge_group(struct tree *t, const struct config *c, size_t index)
                 judge_check(t, &g->check[i]);
 }
 
-/* A lease that the disk renewed must not end before one that a node did. */
+/* A lease that the arbiter disk has renewed must not expire earlier than one that a node has renewed. */
 static void judge_disk_dead(struct tree *t, const struct config *c)
 {
         const struct config_arbiter *a = &c->arbiter;
@@ -449,7 +452,8 @@ static void judge_plugs(struct tree *t, const struct config *c, const struct con
         }
 }
 
-/* One disk for all, for one process reads it; and what makes a pill believable. */
+/* Validates a poison pill device. All such devices must use the same disk, because a single process reads the
+ * pills. A watchdog is required, because only it guarantees that a hung node is reset. */
 static void judge_pill(struct tree *t, const struct config *c, const struct config_fence *f)
 {
         const char *device = config_pill_device(c), *own = c->arbiter.device;
@@ -526,7 +530,8 @@ static bool has_web_address(const struct config_web *w, const struct config_node
         return false;
 }
 
-/* All nodes have one file: an address of one of them leaves the others unheard, when that one has died. */
+/* Warns if the web addresses cover only some nodes. All nodes share one file, so the dashboard would be
+ * unreachable after the listed nodes fail. */
 static void note_deaf_nodes(struct tree *t, const struct config *c)
 {
         size_t named = 0;

@@ -1,8 +1,10 @@
+/* Validates the broadcast address and the periodic announcements of each virtual IP. Called by judge(). */
 #include "config/judge_address.h"
 
 #include <string.h>
 
-/* The kernel would send the traffic for such a host as a broadcast. */
+/* Returns true if `ip` belongs to a node or a resource. If such an address were the broadcast address, the
+ * kernel would broadcast the traffic for that host. */
 static bool is_cluster_address(const struct config *c, const struct ip *ip)
 {
         for (size_t n = 0; n < c->node_count; n++)

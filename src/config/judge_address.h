@@ -1,4 +1,4 @@
-/* judge_address.h - validates the link-layer settings of virtual IPs. */
+/* Validates the link-layer settings of virtual IPs. */
 #pragma once
 
 #include "config/tree.h"

@@ -1,4 +1,4 @@
-/* judge_check.c - words of a check that contradict each other, or promise what no look can keep. */
+/* Validates health checks: finds settings that contradict each other, or that a probe cannot honour. */
 #include "config/judge.h"
 
 #include "base/text.h"
@@ -12,7 +12,7 @@ static const char *client_library(enum check_kind kind)
         return kind == CHECK_POSTGRESQL ? "libpq" : "libmariadb";
 }
 
-/* What is said of a certificate where there is none, or without what it takes. */
+/* Validates the `verify` and `ca` settings against each other and against the TLS mode. */
 static void judge_certificate(struct tree *t, const struct config_check *k, int tls, bool verify,
                               const char *ca)
 {
@@ -34,7 +34,7 @@ static void judge_certificate(struct tree *t, const struct config_check *k, int 
                         k->name);
 }
 
-/* Words of a protected session where none is begun. */
+/* Rejects TLS settings in a check that does not use TLS. */
 static void judge_unprotected(struct tree *t, const struct config_check *k)
 {
         const struct check_login *l = &k->login;
@@ -49,7 +49,7 @@ static void judge_unprotected(struct tree *t, const struct config_check *k)
                              word, k->kind == CHECK_REDIS ? "tls" : "starttls");
 }
 
-/* Whether the host of the url is an address in numbers; `ret_tls`: and it is https. */
+/* Returns true if the host in the URL is an IP address. Sets `*ret_tls` if the scheme is https. */
 static bool url_is_numeric(const char *url, bool *ret_tls)
 {
         const char *host = strstr(url, "://");
@@ -96,7 +96,7 @@ static void judge_http(struct tree *t, const struct config_check *k)
                           k->name, h->host);
 }
 
-/* A certificate for a number is rare. */
+/* Warns if the certificate is verified against an IP address, because few certificates are issued for one. */
 static void judge_name(struct tree *t, const struct config_check *k, bool verify, const char *name)
 {
         if (verify && !name && k->ip.family)
@@ -147,8 +147,8 @@ static void judge_certificates(struct tree *t, const struct config_check *k)
         }
 }
 
-/* A plugin of Nagios has its host behind an option, or none; one more argument is mostly refused, or taken for a
- * limit. */
+/* Warns if the host is appended to a Nagios plugin's arguments. Plugins take their host after an option, if
+ * at all. Most would reject the extra argument or take it for a threshold. */
 static void judge_plugin(struct tree *t, const struct config_check *k)
 {
         const struct check_command *c = &k->command;
@@ -189,7 +189,8 @@ static void judge_user(struct tree *t, const struct config_check *k)
                         k->name, user);
 }
 
-/* Against senders of spam, who do not wait: postscreen of Postfix 6 s, sendmail 5 s. */
+/* Mail servers delay their greeting to deter spammers, who do not wait: Postfix's postscreen by 6 s, and
+ * sendmail by 5 s. */
 #define GREETING_LATE span_s(6)
 
 static void judge_rhythm(struct tree *t, const struct config_check *k, bool allows_long_timeout)
@@ -217,7 +218,8 @@ static void judge_rhythm(struct tree *t, const struct config_check *k, bool allo
                         k->name, span_format(k->quick, timeout), span_format(k->interval, interval));
 }
 
-/* Pools have always been taken with this, and it works: a look begins once the one before has ended. */
+/* Warns about the timing of a pool's check. These are not errors, because released versions accept such
+ * timing and it works: a probe starts only after the previous one has ended. */
 static void tell_of_rhythm(struct tree *t, const struct config_check *k)
 {
         char timeout[SPAN_TEXT], interval[SPAN_TEXT], out[SPAN_TEXT];

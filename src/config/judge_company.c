@@ -1,3 +1,5 @@
+/* Validates the group settings `with`, `apart`, `after` and `everywhere`, and calls the other validations of
+ * placement. Called by judge(). */
 #include "config/judge_company.h"
 
 #include "base/text.h"
@@ -36,7 +38,7 @@ static bool is_listed(const struct cluster_group *g, uint8_t node)
         return memchr(g->node, node, g->node_count) != NULL;
 }
 
-/* --- names --- */
+/* Group names. */
 
 void judge_names(struct tree *t, const struct config *c, const struct config_group *g, const char *word,
                  char *const *names)
@@ -64,7 +66,7 @@ static bool is_among(char *const *names, const char *name)
         return false;
 }
 
-/* `after` also contains the names of `restart-with`. */
+/* Validates the names in `after`, which also contains those of `restart-with`. */
 static void judge_after_names(struct tree *t, const struct config *c, const struct config_group *g)
 {
         for (char *const *name = g->after; name && *name; name++)
@@ -72,7 +74,7 @@ static void judge_after_names(struct tree *t, const struct config *c, const stru
                             (char *const[]){*name, NULL});
 }
 
-/* --- with and apart --- */
+/* The settings `with` and `apart`. */
 
 static void judge_with(struct tree *t, const struct config *c, const struct cluster_settings *s, uint8_t g)
 {
@@ -132,7 +134,7 @@ static void judge_apart(struct tree *t, const struct config *c, const struct clu
         }
 }
 
-/* --- after --- */
+/* The setting `after`. */
 
 struct circle {
         const struct cluster_settings *s;
@@ -141,7 +143,8 @@ struct circle {
         uint64_t seen;
 };
 
-/* Follows `after` until it meets itself; then the path from `root` to the end is a circle. */
+/* Searches depth-first along `after` for a way back to `root`. Returns true if there is a cycle, which `path`
+ * then holds. */
 static bool find_circle(struct circle *c, uint8_t root, uint8_t g)
 {
         c->path[c->length++] = g;
@@ -159,7 +162,7 @@ static bool find_circle(struct circle *c, uint8_t root, uint8_t g)
         return false;
 }
 
-/* Told once, of its first group by name. */
+/* Reports a cycle in the start order. Each cycle is reported once, for its alphabetically first group. */
 static void judge_after(struct tree *t, const struct config *c, const struct cluster_settings *s, uint8_t g)
 {
         struct circle circle = {.s = s, .seen = 1ULL << g};
@@ -180,7 +183,7 @@ static void judge_after(struct tree *t, const struct config *c, const struct clu
                      c->group[g].name, n ? text : "", c->group[g].name);
 }
 
-/* --- everywhere --- */
+/* The setting `everywhere`. */
 
 static void judge_everywhere(struct tree *t, const struct config *c, const struct cluster_settings *s,
                              uint8_t g)

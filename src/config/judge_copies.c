@@ -1,3 +1,4 @@
+/* Validates each replicated resource within its group and against other resources. Called by judge(). */
 #include "config/judge_copies.h"
 
 #include "config/judge_company.h"
@@ -6,10 +7,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#define MARIADB_SET                                                                                          \
-        2 /* nodes whose confirmation its semi-synchronous replication can wait for, the owner too */
+/* The number of nodes, including the primary, whose confirmation MariaDB's semi-synchronous replication can
+ * wait for. */
+#define MARIADB_SET 2
 
-/* --- one group --- */
+/* Validation within one group. */
 
 static void judge_second(struct tree *t, const struct config_group *g, const struct config_resource *copy)
 {
@@ -35,7 +37,8 @@ static void judge_second(struct tree *t, const struct config_group *g, const str
         }
 }
 
-/* Both sides of a split would go on writing. */
+/* Rejects a configuration in which both sides of a network partition could accept writes, unless the user has
+ * accepted the risk. */
 static void judge_split(struct tree *t, const struct config *c, const struct config_group *g,
                         const struct config_resource *copy)
 {
@@ -118,9 +121,9 @@ static void judge_group(struct tree *t, const struct config *c, const struct con
                         g->name, kind, copy->name);
 }
 
-/* --- what another resource does to it --- */
+/* Conflicts with other resources. */
 
-/* "/srv/data" and "/srv//data/" are one directory. */
+/* Compares two paths, ignoring repeated and trailing slashes. "/srv/data" equals "/srv//data/". */
 static bool same_directory(const char *a, const char *b)
 {
         while (*a && *a == *b) {
@@ -135,7 +138,8 @@ static bool same_directory(const char *a, const char *b)
         return a[strspn(a, "/")] == '\0' && b[strspn(b, "/")] == '\0';
 }
 
-/* Where nothing is written, MariaDB's servers read it in the same file of the machine. */
+/* Returns true if two MariaDB servers have no `port` setting and would read their port from the same
+ * configuration file. */
 static bool same_port_unsaid(const struct config_resource *a, const struct config_resource *b)
 {
         return a->kind == RESOURCE_MARIADB && b->kind == RESOURCE_MARIADB && !a->port && !b->port &&
@@ -166,7 +170,8 @@ static void judge_pair(struct tree *t, const struct config_group *g, const struc
                              copy->name, other->name, place);
 }
 
-/* Whether that unit of systemd would start the server as well: by the names that distributions give them. */
+/* Returns true if the systemd unit would also start the database server. The test is based on the unit names
+ * that distributions use. */
 static bool starts(const char *unit, const struct config_resource *copy)
 {
         static const char *const mariadb[] = {"mariadb.service", "mysql.service", "mysqld.service"};
@@ -185,7 +190,7 @@ static bool starts(const char *unit, const struct config_resource *copy)
         return strcmp(unit, "postgresql.service") == 0;
 }
 
-/* The first copy whose server the service starts, on a node that both have; NULL: none. */
+/* Returns the first replicated database whose server `service` would start on a shared node, or NULL. */
 static const struct config_resource *started_by(const struct config *c, const struct config_group *g,
                                                 const struct config_resource *service)
 {

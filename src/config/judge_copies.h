@@ -1,5 +1,5 @@
-/* judge_copies.h - databases that replicate: what cannot keep its promise, and what promises less than one
- * may think. */
+/* Validates replicated databases and DRBD resources. Rejects configurations that cannot give the replication
+ * guarantees, and warns if the guarantees are weaker than the user may expect. */
 #pragma once
 
 #include "config/tree.h"

@@ -1,3 +1,5 @@
+/* Validates directors, their virtual services and their real servers against the limits of IPVS and
+ * nftables. */
 #include "config/judge_director.h"
 
 #include "base/text.h"
@@ -27,7 +29,7 @@ static void judge_server(struct tree *t, const struct config_virtual *v, const s
 {
         bool masq = r->forward == FORWARD_MASQ;
 
-        /* the kernel takes another family through a tunnel only (ip_vs_ctl.c) */
+        /* The kernel allows a different address family only through a tunnel (ip_vs_ctl.c). */
         if (r->ip.family != family_of(v) && r->forward != FORWARD_TUNNEL)
                 tree_mistake(t, place,
                              "real %s and virtual %s use different IP versions; use IPv4 for both or IPv6 "
@@ -51,7 +53,8 @@ static void judge_server(struct tree *t, const struct config_virtual *v, const s
                         r->name);
 }
 
-/* The same server in two pools would be two entries for the kernel, and it takes one. */
+/* Rejects a server that is in two pools of one virtual service, because the kernel accepts only one entry for
+ * it. */
 static void judge_twice(struct tree *t, const struct config_director *d, const struct config_virtual *v)
 {
         for (char **one = v->pool; one && *one; one++)
@@ -99,8 +102,8 @@ static void judge_numbers(struct tree *t, const struct config_virtual *v)
                         v->name, v->quorum_down, v->quorum);
 }
 
-/* What nftables cannot do (director/nft/text.h). With backend = auto that is said at the start, if need be.
- */
+/* Returns the feature of `v` that the nftables backend lacks (director/nft/text.h), or NULL. With backend =
+ * auto, such a problem is reported when the director starts. */
 static const char *beyond_nft(const struct config_virtual *v)
 {
         static const char *const known[] = {"rr", "wrr", "sh", "mh"};
@@ -130,7 +133,8 @@ static void judge_nft_server(struct tree *t, const struct config_virtual *v, con
                         r->name, v->name);
 }
 
-/* The fallback counts, because drained and quiesced servers stay in the table while it is in use. */
+/* Limits the number of servers. The fallback server counts, because drained and quiesced servers stay in the
+ * table while it is in use. */
 static void judge_nft_size(struct tree *t, const struct config_director *d, const struct config_virtual *v)
 {
         bool hashed = strcmp(v->scheduler, "sh") == 0 || strcmp(v->scheduler, "mh") == 0;
@@ -196,7 +200,8 @@ static bool same_key(const struct config_virtual *a, const struct config_virtual
         return ip_equal(&a->ip, &b->ip) && a->port == b->port && a->transport == b->transport;
 }
 
-/* The kernel has one table: two directors that may meet on a node must not want the same of it. */
+/* Rejects `v` if it duplicates one of the first `count` services of `d`. The kernel has only one table, which
+ * all directors on a node share. */
 static void judge_against(struct tree *t, const struct config_director *d, size_t count,
                           const struct config_virtual *v)
 {
@@ -224,7 +229,8 @@ static void judge_director(struct tree *t, const struct config *c, size_t group,
                         "the 'masquerade' setting requires backend = nft, because IPVS does not rewrite the client "
                         "address; remove the 'masquerade' setting, or set backend = nft");
         for (size_t i = 0; i < d->pool_count; i++)
-                for (size_t k = 0; k < d->pool[i].check_count; k++) /* all servers' are alike */
+                /* The instances for all servers are alike, so validate the first. */
+                for (size_t k = 0; k < d->pool[i].check_count; k++)
                         if (d->pool[i].server_count > 0 && d->pool[i].check[k].check[0])
                                 judge_pool_check(t, d->pool[i].check[k].check[0]);
         for (size_t i = 0; i < d->virtual_count; i++) {
@@ -239,7 +245,8 @@ static void judge_director(struct tree *t, const struct config *c, size_t group,
         }
 }
 
-/* The kernel has one pair of sync daemons, and what one director does not know another may have set up. */
+/* Validates the settings that affect all directors. The kernel has only one pair of sync daemons, and a
+ * director with `sweep` would delete the services of the other directors. */
 static void judge_alone(struct tree *t, const struct config *c)
 {
         const struct config_resource *first = NULL;

@@ -1,3 +1,5 @@
+/* Validates the devices, nodes and replication link of each DRBD resource, and its conflicts with other
+ * resources. Called by judge(). */
 #include "config/judge_drbd.h"
 
 #include "config/judge_company.h"
@@ -5,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define PAIR 2 /* DRBD 8.4 joins two nodes, and 9 is used like it */
+#define PAIR 2 /* DRBD 8.4 supports two nodes, and haven uses DRBD 9 in the same way. */
 
 static const struct config_resource *drbd_of(const struct config_group *g)
 {
@@ -67,7 +69,8 @@ static void judge_nodes(struct tree *t, const struct config *c, const struct con
         }
 }
 
-/* What is mounted must be the copied device, and nothing else. */
+/* Verifies that file system `o` uses DRBD resource `r` correctly. Only the DRBD device may be mounted, and
+ * only in its own group. */
 static void judge_filesystem(struct tree *t, const struct config_group *g, const struct config_resource *r,
                              const struct config_group *og, const struct config_resource *o)
 {

@@ -1,4 +1,4 @@
-/* judge_drbd.h - disks that two nodes keep alike, and the file systems on them. */
+/* Validates DRBD resources and the file systems on them. */
 #pragma once
 
 #include "config/tree.h"

@@ -1,3 +1,4 @@
+/* Rejects failure actions and instance limits that a group cannot support. Called by judge_company(). */
 #include "config/judge_failure.h"
 
 #include "config/judge_company.h"
@@ -39,7 +40,8 @@ void judge_failure(struct tree *t, const struct config *c, const struct config_g
                         g->name, action);
 }
 
-/* A dependent follows the instance on its own node. */
+/* Validates `restart-with` on an `everywhere` group. The dependent group restarts with the instance on its
+ * own node, so each of its nodes must run an instance. */
 static void judge_providers(struct tree *t, const struct config *c, const struct config_group *g)
 {
         for (char *const *name = g->restart_with; name && *name; name++) {

@@ -1,4 +1,5 @@
-/* judge_failure.h - checks a group's settings `on-failure`, `on-stop-failure` and `instances` against the rest of the file. */
+/* Validates a group's settings `on-failure`, `on-stop-failure` and `instances` against the rest of the
+ * configuration. */
 #pragma once
 
 #include "config/config.h"

@@ -1,4 +1,5 @@
-/* Refuses one outlet or BMC for two nodes, and a quorum tiebreaker that leaves the fenced node running. */
+/* Rejects fence devices that use one outlet or BMC for two nodes, and `arbiter fence` with devices that leave
+ * the fenced node running. */
 #include "config/judge_fence_targets.h"
 
 #include "base/text.h"
@@ -50,7 +51,7 @@ static bool has_key(const char *entry, const char *keys)
         return text_has_word(keys, key);
 }
 
-/* The value of the last entry with one of the keys, which is the one that an agent uses; or NULL. */
+/* Returns the value of the last entry with one of the keys, which is the one that an agent uses, or NULL. */
 static const char *value_of(char **entries, const char *keys)
 {
         const char *value = NULL;
@@ -83,12 +84,13 @@ static bool is_same_device(const struct config_fence *a, const struct config_fen
                           options_are_in(a, b) && options_are_in(b, a));
 }
 
-/* A comma-separated list. An agent that gets no plug uses the name of the node. */
+/* Returns the node's plugs as a comma-separated list. An agent that gets no plug uses the name of the
+ * node. */
 static const char *plugs_of(struct target t)
 {
         const char *plugs = value_of(t.fence->plug, t.node);
 
-        if (!plugs && !fence_agent_plugin(t.fence->agent)) /* a plugin's "port" is a network port */
+        if (!plugs && !fence_agent_plugin(t.fence->agent)) /* A plugin's "port" is a network port. */
                 plugs = value_of(t.fence->option, PLUG_KEYS);
         return plugs ? plugs : t.node;
 }
@@ -142,7 +144,8 @@ static bool level_switches_power(const struct config *c, int level, int node)
         return false;
 }
 
-/* The success of any one level gives the vote to the surviving node. */
+/* Requires every fencing level to cut the power, because the success of any one level gives the vote to the
+ * surviving node. */
 static void judge_tiebreaker(const struct reporter *to, const struct config *c, const struct config_fence *f)
 {
         for (size_t i = 0; i < f->node_count; i++) {
@@ -180,7 +183,8 @@ static void refuse(void *tree, const struct config_fence *f, const char *text)
         tree_mistake(tree, f->place, "%s", text);
 }
 
-/* stonith(8) passes the host name to a shell. */
+/* Validates the use of a STONITH plugin. Plugs must be plain names, because stonith(8) passes the host name
+ * to a shell. */
 static void judge_plugin(struct tree *t, const struct config_fence *f)
 {
         for (char **p = f->plug; p && *p; p++)

@@ -1,3 +1,4 @@
+/* Validates each file system, its group, and its conflicts with other file systems. Called by judge(). */
 #include "config/judge_filesystems.h"
 
 #include "base/text.h"
@@ -7,7 +8,7 @@
 
 #include <string.h>
 
-/* --- the group --- */
+/* Validation of the group. */
 
 static bool can_all_be_fenced(const struct config *c, const struct config_group *g)
 {
@@ -17,7 +18,8 @@ static bool can_all_be_fenced(const struct config *c, const struct config_group 
         return g->node_count > 0;
 }
 
-/* The same as for other data, but for the way out: a file system that two machines write is lost whole. */
+/* Requires protection against split brain. Unlike for other data, `accept-split` is not allowed, because a
+ * file system that two nodes write to is destroyed entirely. */
 static void judge_split(struct tree *t, const struct config *c, const struct config_group *g,
                         const struct config_resource *r)
 {
@@ -58,7 +60,7 @@ static void judge_group(struct tree *t, const struct config *c, const struct con
                         "filesystem %s can be mounted on only one node, but group %s runs on all of its nodes (everywhere = yes); remove the 'everywhere' setting",
                         r->name, g->name);
         else if (copy && copy->kind == RESOURCE_DRBD)
-                return; /* judge_drbd() */
+                return; /* judge_drbd() validates this case. */
         else if (copy)
                 tree_mistake(t, r->place,
                              "filesystem %s is mounted on only one node, but %s %s in the same group is "
@@ -74,7 +76,7 @@ static void judge_group(struct tree *t, const struct config *c, const struct con
                 judge_split(t, c, g, r);
 }
 
-/* --- one file system --- */
+/* Validation of one file system. */
 
 static void judge_words(struct tree *t, const struct config_resource *r)
 {
@@ -128,9 +130,9 @@ static void judge_words(struct tree *t, const struct config_resource *r)
                                      r->name, wrong[i][0], wrong[i][1]);
 }
 
-/* --- two file systems, by their devices --- */
+/* Conflicts between the devices of two file systems. */
 
-/* `o` stands before `r`. */
+/* Reports conflicts of `r` with the earlier resource `o`. */
 static void judge_pair(struct tree *t, const struct config_group *og, const struct config_resource *o,
                        const struct config_group *g, const struct config_resource *r)
 {
@@ -153,7 +155,7 @@ static void judge_pair(struct tree *t, const struct config_group *og, const stru
                              "filesystem %s in group %s, defined on %s; choose a different device",
                              r->name, r->disk, o->name, og->name, place);
         else if (g != og && config_volume_group(r->disk) &&
-                 strncmp(r->disk, "/dev/mapper/", 12) != 0 && /* disks of multipath have such names as well */
+                 strncmp(r->disk, "/dev/mapper/", 12) != 0 && /* Multipath disks have such names too. */
                  strncmp(o->disk, r->disk, config_volume_group(r->disk)) == 0)
                 tree_note(
                         t, r->place,

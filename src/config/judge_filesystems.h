@@ -1,5 +1,5 @@
-/* judge_filesystems.h - file systems on a disk that several machines see: what would have one mounted twice,
- * and what leaves it unmounted when it is needed. */
+/* Validates file systems on shared disks. Rejects configurations that could mount a file system on two nodes
+ * at once, and warns about those that prevent an automatic failover. */
 #pragma once
 
 #include "config/tree.h"

@@ -1,10 +1,11 @@
+/* Validates the nodes, name and paths of each GlusterFS volume. Called by judge(). */
 #include "config/judge_gluster.h"
 
 #include "config/judge_company.h"
 
 #include <string.h>
 
-#define COPIES 3 /* with two, nobody knows who is right after a split */
+#define COPIES 3 /* With two replicas, no majority can decide which one is correct after a partition. */
 
 static void judge_one(struct tree *t, const struct config *c, const struct config_group *g,
                       const struct config_resource *r)
@@ -49,7 +50,8 @@ static void judge_path(struct tree *t, const struct config_resource *o, const st
                              r->name, word, own, o->name);
 }
 
-/* `o` stands before `r`. A node is in one pool, and a volume's name stands there once. */
+/* Reports conflicts of `r` with the earlier resource `o`. A node belongs to only one storage pool, in which
+ * volume names must be unique. */
 static void judge_pair(struct tree *t, const struct config_group *og, const struct config_resource *o,
                        const struct config_group *g, const struct config_resource *r)
 {

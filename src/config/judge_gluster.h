@@ -1,4 +1,4 @@
-/* judge_gluster.h - volumes of GlusterFS: what keeps one from being right after a split. */
+/* Validates GlusterFS volumes, in particular that they are safe from split brain. */
 #pragma once
 
 #include "config/tree.h"

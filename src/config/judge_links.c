@@ -1,3 +1,4 @@
+/* Validates the heartbeat links: node addresses, multicast groups and serial lines. Called by judge(). */
 #include "config/judge.h"
 
 #include "config/words.h"
@@ -33,7 +34,7 @@ const char *address_unusable(const struct ip *ip)
         return NULL;
 }
 
-/* --- addresses: of each word, the i-th ones of all nodes make a link --- */
+/* Addresses. For each of the three address settings, the i-th entries of all nodes form a link. */
 
 struct list {
         const char *word;
@@ -50,8 +51,8 @@ static struct list list_of(const struct config_node *n, int which)
                             : (struct list){"broadcast", n->broadcast_count, n->broadcast};
 }
 
-/* Heartbeats find the interface of a link-local address. All else that nodes have to say goes by the first
- * address of each. */
+/* Returns true for a link-local IPv6 address that is used only for heartbeats, which can find its interface.
+ * All other traffic between nodes uses each node's first address, which therefore cannot be link-local. */
 static bool is_for_heartbeats(const struct list *l, size_t i)
 {
         return strcmp(l->word, "address") == 0 && i > 0 && l->ip[i].family == AF_INET6 &&
@@ -81,7 +82,8 @@ static void judge_own(struct tree *t, const struct config *c, size_t node, int w
         }
 }
 
-/* Against the first node: whether each link is the same kind of thing for both. */
+/* Verifies that a node's addresses match those of the first node in number, address family and broadcast
+ * subnet. */
 static void judge_pairing(struct tree *t, const struct config *c, size_t node, int which)
 {
         const struct config_node *n = &c->node[node], *first = &c->node[0];
@@ -121,9 +123,10 @@ static void judge_pairing(struct tree *t, const struct config *c, size_t node, i
                                 first->name, ip_format(&theirs.ip[i], other), first->broadcast_bits[i]);
 }
 
-/* --- multicast --- */
+/* Multicast. */
 
-/* RFC 5771 and RFC 4291 2.7 */
+/* Returns the reason why `ip` is not a usable multicast group, or NULL. See RFC 5771 and RFC 4291, section
+ * 2.7. */
 static const char *no_group(const struct ip *ip)
 {
         const uint8_t *b = ip->bytes;
@@ -161,7 +164,7 @@ static void judge_groups(struct tree *t, const struct config *c)
                         "one for IPv4 and one for IPv6");
 }
 
-/* --- serial lines --- */
+/* Serial lines. */
 
 static const struct config_serial *other_end(const struct config *c, size_t node, size_t line)
 {
@@ -177,7 +180,8 @@ static const struct config_serial *other_end(const struct config *c, size_t node
         return NULL;
 }
 
-/* Where two heartbeats do not fit into `dead`, one that is lost is a death. */
+/* Requires that two heartbeats fit into the failure timeout. Otherwise a single lost heartbeat would count as
+ * a node failure. */
 static void judge_speed(struct tree *t, const struct config *c, size_t node, const struct config_serial *s)
 {
         span takes = config_serial_time(c, s->baud);
@@ -233,7 +237,7 @@ static void judge_line(struct tree *t, const struct config *c, size_t node, size
         }
 }
 
-/* --- all of them --- */
+/* All links together. */
 
 static bool have_a_link(const struct config *c, size_t a, size_t b)
 {

@@ -1,3 +1,4 @@
+/* Rejects `live-migration` in groups that cannot be migrated while they run. Called by judge_company(). */
 #include "config/judge_migration.h"
 
 #include <string.h>
@@ -10,7 +11,7 @@ static bool lists(char *const *names, const char *name)
         return false;
 }
 
-/* A group that `g` starts after, and that moves with it. */
+/* Returns the name of a group that `g` starts after and that moves together with `g`, or NULL. */
 static const char *moving_provider(const struct config *c, const struct config_group *g)
 {
         for (char *const *name = g->after; name && *name; name++) {

@@ -1,4 +1,4 @@
-/* judge_migration.h - checks the setting `live-migration` against the rest of its group. */
+/* Validates the setting `live-migration` against the rest of its group. */
 #pragma once
 
 #include "config/config.h"

@@ -1,3 +1,4 @@
+/* Validates the directory, nodes and receivers of each mirror. Called by judge(). */
 #include "config/judge_mirrors.h"
 
 #include "base/text.h"
@@ -7,7 +8,7 @@
 
 #define RATE_LEAST 10240
 
-/* Directories of which the machine itself lives. */
+/* Returns true for a directory that the operating system itself depends on. */
 static bool is_the_systems(const char *path)
 {
         static const char *const whole[] = {"/",    "/bin",     "/boot",    "/dev",     "/etc",    "/home",
@@ -72,7 +73,7 @@ static bool is_below(const char *path, const char *of)
         return strncmp(path, of, n) == 0 && (path[n] == '/' || path[n] == '\0');
 }
 
-/* `o` stands before `r`. */
+/* Reports an overlap of `r` with the earlier mirror `o`. */
 static void judge_pair(struct tree *t, const struct config_group *og, const struct config_resource *o,
                        const struct config_group *g, const struct config_resource *r)
 {
@@ -87,7 +88,7 @@ static void judge_pair(struct tree *t, const struct config_group *og, const stru
                      r->name, og->name, o->name, place);
 }
 
-/* A disk that goes with its group is where the owner is, and nowhere else. */
+/* Rejects a mirror on one of the group's own file systems, which is mounted only on the owner. */
 static void judge_filesystem(struct tree *t, const struct config_group *g, const struct config_resource *r)
 {
         for (size_t i = 0; i < g->resource_count; i++)

@@ -1,4 +1,5 @@
-/* judge_mirrors.h - trees of files that each node has: what cannot be one, or would be in the way of another. */
+/* Validates mirrored directories: rejects unsuitable directories, and mirrors that conflict with other
+ * resources. */
 #pragma once
 
 #include "config/tree.h"

@@ -1,3 +1,5 @@
+/* Collects the mount points and data directories of all resources, and reports those that a mount would hide.
+ * Called by judge_filesystems(). */
 #include "config/judge_paths.h"
 
 #include "base/text.h"
@@ -15,8 +17,8 @@
 struct path {
         size_t group, index;
         const struct config_resource *resource;
-        bool mount;     /* a mount point, otherwise data on the node's own disk */
-        bool all_nodes; /* in use on every node of the group, not only on the active one */
+        bool mount;     /* A mount point; otherwise data on the node's own disk. */
+        bool all_nodes; /* In use on every node of the group, not only on the active one. */
         char text[PATH_TEXT];
 };
 
@@ -25,7 +27,7 @@ struct paths {
         size_t count;
 };
 
-/* --- collecting --- */
+/* Collecting the directories. */
 
 /* Removes repeated and trailing slashes, "." and "..". Symbolic links are known only at run time. */
 static void normalize(const char *path, char text[static PATH_TEXT])
@@ -51,7 +53,7 @@ static void add(struct paths *all, struct path p, const char *text)
                 return;
         normalize(text, p.text);
         if (!p.text[0])
-                return; /* the root directory is reported elsewhere */
+                return; /* The root directory is reported elsewhere. */
         all->path = memory_grow(all->path, all->count + 1, sizeof(*all->path));
         all->path[all->count++] = p;
 }
@@ -75,7 +77,7 @@ static void collect(struct paths *all, const struct config *c, size_t group, siz
         }
 }
 
-/* --- how two groups are placed --- */
+/* The relative placement of two groups. */
 
 static bool starts_after(const struct cluster_settings *s, size_t g, size_t first)
 {
@@ -99,7 +101,7 @@ static bool are_apart(const struct cluster_settings *s, size_t a, size_t b)
         return false;
 }
 
-/* Whether `outer` is always mounted, on the same node, before `inner` is used there. */
+/* Returns true if `outer` is always mounted, on the same node, before `inner` is used there. */
 static bool is_mounted_first(const struct config *c, const struct cluster_settings *s,
                              const struct path *outer, const struct path *inner)
 {
@@ -107,13 +109,13 @@ static bool is_mounted_first(const struct config *c, const struct cluster_settin
         bool same_node = og->everywhere || s->group[inner->group].with >> outer->group & 1 ||
                          (og->node_count == 1 && ig->node_count == 1);
 
-        /* replicas of databases and mirrors do not wait for other groups */
+        /* Replicas of databases and mirrors do not wait for other groups. */
         bool waits = inner->mount || inner->resource->kind == RESOURCE_GLUSTER || ig->node_count == 1;
 
         return waits && same_node && starts_after(s, inner->group, outer->group);
 }
 
-/* --- judging --- */
+/* Validation. */
 
 static bool is_in(const char *path, const char *directory)
 {
@@ -127,7 +129,7 @@ static void judge_in_group(struct tree *t, const struct path *outer, const struc
         const struct config_resource *r = outer->resource;
         char place[PLACE_TEXT];
 
-        /* two resources of one type with one name are reported elsewhere */
+        /* Two resources with the same type and name are reported elsewhere. */
         if (outer->index <= inner->index || !inner->mount ||
             (r->kind == inner->resource->kind && strcmp(r->name, inner->resource->name) == 0))
                 return;
@@ -138,7 +140,8 @@ static void judge_in_group(struct tree *t, const struct path *outer, const struc
                      resource_kind_name(r->kind), r->name, inner->text, place, r->name);
 }
 
-/* `outer` is a mount point, and `inner` is that directory or lies below it. The later of the two is the error. */
+/* Validates two paths of different groups. `outer` is a mount point, and `inner` is that directory or lies
+ * below it. The error is reported for the later of the two. */
 static void judge_between_groups(struct tree *t, const struct config *c, const struct cluster_settings *s,
                                  const struct path *outer, const struct path *inner)
 {
@@ -152,7 +155,7 @@ static void judge_between_groups(struct tree *t, const struct config *c, const s
                 return;
         if (same && (outer < inner || (r->kind == RESOURCE_GLUSTER && inner->resource->kind == r->kind &&
                                        r->directory[0] && inner->resource->directory[0])))
-                return; /* reported once */
+                return; /* Report each conflict only once. */
         if (!same && is_mounted_first(c, s, outer, inner))
                 return;
         tree_place(t, r->place.file, (outer > inner ? inner : outer)->resource->place, place);
@@ -177,7 +180,8 @@ static void judge_between_groups(struct tree *t, const struct config *c, const s
                         resource_kind_name(inner->resource->kind), inner->resource->name, ig->name, place);
 }
 
-/* The conflicts that every release has refused. With any other, havend still starts after an upgrade (strict.h). */
+/* Returns true for the conflicts that every release has refused. With any other conflict, havend still starts
+ * after an upgrade (strict.h). */
 static bool was_always_refused(const struct path *outer, const struct path *inner)
 {
         const char *o = outer->resource->name, *i = inner->resource->name;

@@ -1,4 +1,4 @@
-/* judge_paths.h - mount points that would hide the directories of other resources on the same node. */
+/* Finds mount points that would hide the directories of other resources on the same node. */
 #pragma once
 
 #include "config/tree.h"

@@ -1,10 +1,13 @@
+/* Verifies that `reads` names a replicated database with a replica on each of the group's nodes. Called by
+ * judge_company(). */
 #include "config/judge_reading.h"
 
 #include "config/judge_company.h"
 
 #include <string.h>
 
-/* Whose copies it reads; NULL: it was told what is wrong with that. */
+/* Returns the database group that `reads` names. Reports an error and returns NULL if there is no suitable
+ * group. */
 static const struct config_group *find_read(struct tree *t, const struct config *c,
                                             const struct config_group *group)
 {

@@ -1,4 +1,5 @@
-/* judge_reading.h - a group that runs where the database of another can be read. */
+/* Validates the settings `reads` and `lag`, which place a group on a node with a readable replica of another
+ * group's database. */
 #pragma once
 
 #include "cluster/cluster.h"

@@ -1,3 +1,5 @@
+/* Verifies that the replica settings of a database name its own nodes and leave enough nodes for a primary
+ * and its replicas. Called by judge_copies(). */
 #include "config/judge_replicas.h"
 
 #include "config/judge_company.h"
@@ -24,7 +26,8 @@ static void judge_members(struct tree *t, const struct config *c, const struct c
         }
 }
 
-/* A group that reads from the database could never run on a replica whose delay reaches its limit. */
+/* Rejects a replica whose delay reaches the `lag` of a group that reads from it, because that group could
+ * never run there. */
 static void judge_reader(struct tree *t, const struct config *c, const struct config_group *reader,
                          const struct config_resource *database)
 {

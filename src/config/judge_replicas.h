@@ -1,4 +1,4 @@
-/* judge_replicas.h - validates the settings asynchronous, delay, never-promote and synchronous-strict. */
+/* Validates the database settings `asynchronous`, `delay`, `never-promote` and `synchronous-strict`. */
 #pragma once
 
 #include "config/tree.h"

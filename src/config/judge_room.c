@@ -1,3 +1,5 @@
+/* Compares the load of groups with the capacity of nodes, and limits the number of virtual IPs per node.
+ * Called by judge_company(). */
 #include "config/judge_room.h"
 
 #include "config/judge_company.h"
@@ -10,9 +12,9 @@ static bool is_listed(const struct cluster_group *g, uint8_t node)
         return memchr(g->node, node, g->node_count) != NULL;
 }
 
-/* --- load --- */
+/* Load. */
 
-/* What the groups that run everywhere leave of the node's capacity. */
+/* Returns the node's capacity minus the load of its `everywhere` groups. */
 static int64_t left_on(const struct cluster_settings *s, uint8_t node)
 {
         int64_t left = s->capacity[node];
@@ -36,7 +38,8 @@ static void judge_nodes(struct tree *t, const struct config *c, const struct clu
                                 (long long)s->capacity[i] - (long long)left_on(s, i));
 }
 
-/* The groups that go with `g`, if it is the first of them: a unit is judged once. 0: it is not. */
+/* Returns the set of `g` and the groups that run with it. Returns 0 for an `everywhere` group, and for any
+ * but the first group of the set, so that each set is validated once. */
 static uint64_t unit_of(const struct cluster_settings *s, uint8_t g)
 {
         uint64_t unit = s->group[g].with | 1ULL << g;
@@ -83,7 +86,7 @@ static void judge_load(struct tree *t, const struct config *c, const struct clus
                         most);
 }
 
-/* --- floating addresses --- */
+/* Virtual IPs. */
 
 static size_t addresses_of(const struct config *c, uint64_t unit)
 {
@@ -100,11 +103,12 @@ static size_t addresses_of(const struct config *c, uint64_t unit)
 #define ADDRESSES_IN_ALL (GROUPS_MAX * RESOURCES_MAX)
 #define NEVER            INT64_MAX
 
-/* How many may come to the node at once, when others fail: all that its capacity has room for. What is to be
- * apart counts as if it were not. */
+/* Returns the largest number of virtual IPs that the node can receive within its capacity when other nodes
+ * fail. This is a knapsack problem over the sets of groups. `apart` constraints are ignored. */
 static size_t most_addresses(const struct config *c, const struct cluster_settings *s, uint8_t node)
 {
-        int64_t least[ADDRESSES_IN_ALL + 1] = {0}; /* load with which so many come */
+        /* least[n] is the smallest load that brings n addresses. */
+        int64_t least[ADDRESSES_IN_ALL + 1] = {0};
         int64_t room = s->capacity[node] ? left_on(s, node) : NEVER - 1;
         size_t all = 0;
 

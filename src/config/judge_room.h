@@ -1,8 +1,8 @@
-/* judge_room.h - whether the nodes can carry what may come to them: load and floating addresses. */
+/* Validates that the nodes have enough capacity for the load and the virtual IPs that they may receive. */
 #pragma once
 
 #include "cluster/cluster.h"
 #include "config/tree.h"
 
-/* `s`: as settings_groups() makes them of `c`. */
+/* `s` must be the result of settings_groups() for `c`. */
 void judge_room(struct tree *t, const struct config *c, const struct cluster_settings *s);

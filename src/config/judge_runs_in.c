@@ -1,3 +1,4 @@
+/* Verifies that `runs-in` names exactly one earlier resource of the group. Called by judge(). */
 #include "config/judge_runs_in.h"
 
 #include <string.h>

@@ -1,4 +1,5 @@
-/* What watches and alerts say together: names that there are not, and dependencies that go in a circle. */
+/* Finds unknown names, circular dependencies and contradictory settings in watches and alerts. Called by
+ * judge(). */
 #include "config/judge_watch.h"
 
 #include "base/text.h"
@@ -23,11 +24,11 @@ static void judge_depends(struct tree *t, const struct config *c, char *const *d
                                      who, *depends);
 }
 
-/* --- circles --- */
+/* Circular dependencies. */
 
 struct walk {
         const struct config *config;
-        uint8_t state[WATCHES_MAX][SERVICES_MAX]; /* 1: on the way, 2: done */
+        uint8_t state[WATCHES_MAX][SERVICES_MAX]; /* 0: not visited, 1: on the current path, 2: done. */
         size_t depth;
         struct {
                 int watch, service;
@@ -90,10 +91,11 @@ static void judge_circles(struct tree *t, const struct config *c)
         for (int i = 0; i < (int)c->watch_count; i++)
                 for (int k = 0; k < (int)c->watch[i].service_count; k++)
                         if (!walk_from(&w, t, i, k))
-                                return; /* one circle is found again from everywhere on it */
+                                /* Stop here, or the cycle would be reported for each of its services. */
+                                return;
 }
 
-/* --- names --- */
+/* Names. */
 
 static void judge_watch(struct tree *t, const struct config *c, const struct config_watch *w)
 {
@@ -114,7 +116,8 @@ static void judge_watch(struct tree *t, const struct config *c, const struct con
         for (size_t i = 0; i < w->service_count; i++) {
                 snprintf(who, sizeof(who), "service %s", w->service[i].name);
                 judge_depends(t, c, w->service[i].depends, w->service[i].place, who);
-                for (size_t k = 0; k < w->service[i].check_count; k++) /* all hosts' are alike */
+                /* The instances for all hosts are alike, so validate the first. */
+                for (size_t k = 0; k < w->service[i].check_count; k++)
                         if (w->host_count > 0 && w->service[i].check[k].check[0])
                                 judge_check(t, w->service[i].check[k].check[0]);
         }
@@ -128,7 +131,7 @@ static bool is_there(const struct config *c, const char *name)
                config_find_node(c, name) >= 0 || config_find_watched(c, name, &watch, &service, &host) == 0;
 }
 
-/* Each event would call it twice. */
+/* Rejects two alerts with the same command, which each event would run twice. */
 static void judge_same_command(struct tree *t, const struct config *c, size_t i)
 {
         const struct config_alert *a = &c->alert[i];

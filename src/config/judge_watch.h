@@ -1,4 +1,4 @@
-/* judge_watch.h - whether watches and alerts make sense together. */
+/* Validates watches and alerts against each other and against the rest of the configuration. */
 #pragma once
 
 #include "config/tree.h"

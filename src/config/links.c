@@ -1,4 +1,5 @@
-/* Which links the nodes share, and in which order: all nodes derive the same from one file. */
+/* Derives the heartbeat links from the node sections. All nodes derive the same links in the same order from
+ * the same file. */
 #include "config/config.h"
 
 #include "base/text.h"
@@ -7,7 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Room for one more, or NULL when there is none; counted all the same. */
+/* Appends a link, or returns NULL if the array is full. `*wanted` counts the link in either case. */
 static struct config_link *link_add(struct config *c, size_t *wanted, enum link_kind kind, size_t number)
 {
         if ((*wanted)++ >= LINKS_MAX)
@@ -25,7 +26,7 @@ static void link_share(struct config_link *l, size_t node, size_t other)
         l->peers[other] |= 1U << node;
 }
 
-/* Of the words that are a list with a place for each link. */
+/* Returns the length of the node's address list for this type of link. */
 static size_t count_of(const struct config_node *n, enum link_kind kind)
 {
         switch (kind) {
@@ -40,7 +41,7 @@ static size_t count_of(const struct config_node *n, enum link_kind kind)
         return 0;
 }
 
-/* The i-th ones of all nodes that have so many are a link. */
+/* Adds the links of one type. Link i connects all nodes that have an i-th address of that type. */
 static void add_lists(struct config *c, size_t *wanted, enum link_kind kind)
 {
         size_t most = 0;
@@ -57,7 +58,7 @@ static void add_lists(struct config *c, size_t *wanted, enum link_kind kind)
         }
 }
 
-/* The only other node with a serial line, or -1. */
+/* Returns the only other node with a serial line, or -1 if there is none or more than one. */
 static int only_other(const struct config *c, size_t node)
 {
         int found = -1;
@@ -81,7 +82,7 @@ static void find_peers(struct config *c)
                 }
 }
 
-/* The number-th line of `node` that leads to `other`, or NULL. */
+/* Returns the serial line with index `number` among those from `node` to `other`, or NULL. */
 static const struct config_serial *find_line(const struct config *c, size_t node, size_t other, int number)
 {
         const struct config_node *n = &c->node[node];
@@ -92,7 +93,8 @@ static const struct config_serial *find_line(const struct config *c, size_t node
         return NULL;
 }
 
-/* The i-th lines of each pair share an index: a line is nobody's but the pair's. */
+/* Adds the serial links. A serial line connects only one pair of nodes, so the i-th lines of all pairs can
+ * share one link index. */
 static void add_serials(struct config *c, size_t *wanted)
 {
         bool found = true;
@@ -181,8 +183,9 @@ const struct config_serial *config_link_serial(const struct config *c, int link,
         return find_line(c, (size_t)node, (size_t)other, c->link[link].number);
 }
 
-/* A leader's packet without a document and its frame, with what each group adds (docs/protocol.md); a test
- * holds them against real ones. A byte is ten bits on the line. */
+/* The size of a leader's framed heartbeat without replicated state, and the bytes that each group adds
+ * (docs/protocol.md). A test compares these values with real packets. Each byte takes ten bits on the
+ * line. */
 #define HEARTBEAT_BYTES 190
 #define GROUP_BYTES     24
 

@@ -1,3 +1,4 @@
+/* The value types for the settings of a mirror, and the types that omit their default value when printed. */
 #include "config/mirror.h"
 
 #include "base/text.h"
@@ -71,7 +72,7 @@ static void command_put(const struct word *w, const struct target *from, struct 
 
 const struct value_type type_mirror_command = {"a command", command_set, command_put, list_drop};
 
-/* Whether a field of eight bytes holds the default of its setting. */
+/* Returns true if a field of eight bytes holds the default of its setting. */
 static bool is_default(const struct word *w, const struct target *from)
 {
         struct word at_start = *w;

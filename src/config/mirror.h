@@ -1,4 +1,5 @@
-/* mirror.h - the settings of a mirror that haven-mirror applies by itself, on a node and on a receiver. */
+/* The settings of a mirror that haven-mirror applies by itself, both on a node and on a receiver outside the
+ * cluster. */
 #pragma once
 
 #include "base/instant.h"
@@ -6,19 +7,19 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define MIRROR_EXCLUDE_BYTES 8192 /* of all patterns, each with one byte after it */
-#define MIRROR_COMMAND_BYTES 1024 /* of all arguments, likewise */
+#define MIRROR_EXCLUDE_BYTES 8192 /* Total size of all patterns, with one separator byte each. */
+#define MIRROR_COMMAND_BYTES 1024 /* Total size of all arguments, with one separator byte each. */
 
 enum mirror_owners { MIRROR_OWNERS_NUMBER, MIRROR_OWNERS_NAME };
 enum mirror_security { MIRROR_SECURITY_REPORT, MIRROR_SECURITY_REPLICATE };
 
 struct config_mirror {
-        char **exclude;     /* patterns, NULL-terminated; NULL: none */
-        span scrub;         /* 0: off */
-        int64_t scrub_rate; /* bytes per second; 0: no limit */
-        span keep_deleted;  /* 0: off */
+        char **exclude;     /* NULL-terminated list of patterns, or NULL. */
+        span scrub;         /* 0 means off. */
+        int64_t scrub_rate; /* In bytes per second; 0 for no limit. */
+        span keep_deleted;  /* 0 means off. */
         int64_t keep_deleted_size;
-        char **on_change; /* argv; NULL: none */
+        char **on_change; /* Argument list of the command, or NULL. */
         span on_change_delay;
         enum mirror_owners owners;
         enum mirror_security security_attributes;
@@ -31,5 +32,5 @@ struct value_type;
 extern const struct value_type type_excludes, type_mirror_command, type_later_interval, type_later_span,
         type_later_bytes;
 
-/* The name of the setting in a receiver's file; NULL if receivers do not have it. */
+/* Returns the name of the setting in a receiver's file, or NULL if receivers do not have the setting. */
 const char *config_mirror_receiver_name(const struct word *w);

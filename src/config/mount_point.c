@@ -1,3 +1,4 @@
+/* Finds the mount point of a filesystem, gluster or heartbeat:Filesystem resource. */
 #include "config/mount_point.h"
 
 #include "base/text.h"

@@ -1,11 +1,13 @@
-/* What was probably meant by a word that nobody knows. */
+/* Finds the known keyword or name that is closest to a misspelled one, for the "did you mean" hints in
+ * errors. */
 #include "config/words.h"
 
 #include <stdint.h>
 #include <string.h>
 #include <strings.h>
 
-/* Edits that make one word of the other; a swap of neighbours counts as one (Damerau). Words are short. */
+/* Returns the edit distance between two words, where swapping adjacent characters counts as one edit
+ * (Damerau). Returns SIZE_MAX for a word of more than 32 characters. */
 static size_t distance(const char *a, const char *b)
 {
         size_t d[34][34];
@@ -45,6 +47,6 @@ const char *nearest(const char *text, const char *const *known, size_t count)
                         best_distance = d;
                 }
         }
-        /* a third of the word wrong is another word */
+        /* If more than a third of the characters differ, it is probably a different word. */
         return best && best_distance * 3 <= strlen(best) ? best : NULL;
 }

@@ -1,3 +1,4 @@
+/* Parses the exports and clients of an NFS server, and validates the server against the other resources. */
 #include "config/nfs.h"
 
 #include "base/text.h"
@@ -8,9 +9,10 @@
 #include <stdio.h>
 #include <string.h>
 
-/* --- values --- */
+/* Value types. */
 
-/* What the server's own file can say: there is no way there to write a quote. */
+/* Accepts only paths that can be written in the NFS server's own configuration file, which cannot represent a
+ * quote. */
 static int export_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
 {
         if (text[0] != '/' || strstr(text, "/../") || strstr(text, "//") || strpbrk(text, "\"'\\") ||
@@ -40,7 +42,7 @@ static int client_set(const struct word *w, const struct target *to, const char 
 
 const struct value_type type_clients = {"addresses and networks", client_set, list_put};
 
-/* --- what does not go together --- */
+/* Validation. */
 
 static bool is_in(const char *path, const char *directory)
 {
@@ -49,7 +51,8 @@ static bool is_in(const char *path, const char *directory)
         return strncmp(path, directory, n) == 0 && (path[n] == '/' || path[n] == '\0');
 }
 
-/* Files that stay behind when the group moves are others there: clients get "stale file handle". */
+/* Requires the exports and the recovery state to move with the group. Otherwise the new node has different
+ * files, and clients get "stale file handle" errors. */
 static void judge_places(struct tree *t, const struct config_group *g, const struct config_resource *r)
 {
         const struct config_resource *disk = config_filesystem(g);
@@ -114,7 +117,7 @@ static void judge_nfsv3(struct tree *t, const struct config_group *g, const stru
                         r->name);
 }
 
-/* Two servers that listen everywhere cannot be on one node. */
+/* Rejects two servers that can run on the same node and would compete for a port or for NFSv3. */
 static void judge_pair(struct tree *t, const struct config_group *og, const struct config_resource *o,
                        const struct config_group *g, const struct config_resource *r)
 {

@@ -1,10 +1,10 @@
-/* nfs.h - what is written about NFS servers of groups. */
+/* The value types and the validation of `nfs` sections. */
 #pragma once
 
 #include "config/tree.h"
 #include "config/words.h"
 
-/* Directories, and who may mount them. */
+/* The exported directories, and the clients that may mount them. */
 extern const struct value_type type_exports;
 extern const struct value_type type_clients;
 

@@ -1,3 +1,4 @@
+/* Derives check IDs from a hash of the names, and resolves collisions. */
 #include "config/number.h"
 
 #include "base/text.h"
@@ -11,13 +12,13 @@
 
 struct numbered {
         struct config_check *check;
-        size_t place; /* in the file */
+        size_t place; /* Position in the configuration, which breaks ties. */
 };
 
 static void add(struct numbered *to, size_t place, struct config_check *check, const char *name)
 {
         check->id = text_id(name) & INT32_MAX;
-        if (check->id == 0) /* says "none" elsewhere */
+        if (check->id == 0) /* 0 means "no check" elsewhere. */
                 check->id = 1;
         *to = (struct numbered){.check = check, .place = place};
 }
@@ -48,16 +49,16 @@ void number_checks(struct config *c)
                 }
         for (size_t i = 0; i < c->node_count; i++)
                 for (size_t k = 0; k < c->node[i].check_count; k++, n++) {
-                        /* no group's name has a blank */
+                        /* The space keeps this distinct from any group name. */
                         snprintf(name, sizeof(name), "node %s/%s", c->node[i].name, c->node[i].check[k].name);
                         add(&all[n], n, &c->node[i].check[k], name);
                 }
         assert(n == count);
         qsort(all, count, sizeof(*all), compare);
-        for (size_t i = 1; i < count; i++) /* names whose sums are equal: the next free number */
+        for (size_t i = 1; i < count; i++) /* Resolve a hash collision with the next free number. */
                 if (all[i].check->id <= all[i - 1].check->id)
                         all[i].check->id = all[i - 1].check->id + 1;
-        for (size_t i = count; i-- > 0;) { /* and at the end of all numbers the one before */
+        for (size_t i = count; i-- > 0;) { /* If that exceeded INT32_MAX, use lower numbers instead. */
                 uint32_t most = i + 1 < count ? all[i + 1].check->id - 1 : INT32_MAX;
                 if (all[i].check->id > most)
                         all[i].check->id = most;

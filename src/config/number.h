@@ -1,9 +1,9 @@
-/* number.h - checks have numbers, by which the checker and its saved verdicts know them. */
+/* Assigns the numeric IDs by which haven-checker and the saved check results identify health checks. */
 #pragma once
 
 #include "config/config.h"
 
-/* Gives each check of a group or a node its `id`, which no other of them has: 1 to INT32_MAX. It is made of
- * the names, so that a reload and the next core find a check's verdict again, whatever else the file has
- * gained. */
+/* Gives each check of a group or a node a unique `id` from 1 to INT32_MAX. The ID is derived from the names,
+ * so that a check's result can be found again after a reload or a restart of haven-core, even if other checks
+ * were added. */
 void number_checks(struct config *c);

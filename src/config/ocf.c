@@ -1,3 +1,5 @@
+/* Parses, prints and compares the agent and parameters of OCF resources, and lists the agents that are known
+ * to own data. */
 #include "config/ocf.h"
 
 #include "base/text.h"
@@ -9,14 +11,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define PARAMETERS_MAX 256 /* the richest agent has some fifty */
+#define PARAMETERS_MAX 256 /* The largest agent has about fifty. */
 
 bool section_takes_parameters(const char *section)
 {
         return strcmp(section, "ocf") == 0;
 }
 
-/* Agents are shell scripts as a rule, and find it in a variable. */
+/* Agents are usually shell scripts that receive parameters in environment variables, so the name must be
+ * valid in one. */
 bool parameter_is_name(const char *word)
 {
         size_t n = 0;
@@ -26,7 +29,7 @@ bool parameter_is_name(const char *word)
         return n > 0 && word[n] == '\0';
 }
 
-/* --- the agent --- */
+/* The agent's name. */
 
 static bool is_file_name(const char *text, size_t n)
 {
@@ -38,7 +41,7 @@ static bool is_file_name(const char *text, size_t n)
 
 static int agent_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
 {
-        /* as Pacemaker's tools write it */
+        /* Pacemaker's tools write the prefix "ocf:". */
         const char *name = strncmp(text, "ocf:", 4) == 0 ? text + 4 : text;
         size_t provider = strcspn(name, ":");
 
@@ -68,7 +71,7 @@ static void agent_put(const struct word *w, const struct target *from, struct te
 
 const struct value_type type_ocf_agent = {"an OCF agent name", agent_set, agent_put};
 
-/* --- its parameters --- */
+/* The agent's parameters. */
 
 static size_t count_of(const struct config_resource *r)
 {
@@ -103,7 +106,8 @@ void parameter_take(struct tree *t, const struct entry *e, struct config_resourc
         char *text = NULL;
         if (asprintf(&text, "%s=%s", e->word, e->value[0].text) == -1)
                 abort();
-        /* by name: their order in the file means nothing, so it must not count when two files are compared */
+        /* Keep the parameters sorted by name. Their order in the file has no meaning, so it must not affect
+         * the comparison of two files. */
         for (; n > 0 && strcmp(r->environment[n - 1], text) > 0; n--) {
                 r->environment[n] = r->environment[n - 1];
                 r->parameter_place[n] = r->parameter_place[n - 1];
@@ -122,7 +126,7 @@ void parameters_print(const struct config_resource *r, const char *indent, FILE 
         }
 }
 
-/* The value of the parameter that `like` sets, or NULL. */
+/* Returns the value of the parameter that the NAME=VALUE string `like` names, or NULL. */
 static const char *find(const struct config_resource *r, const char *like)
 {
         size_t n = strcspn(like, "=") + 1;
@@ -179,10 +183,10 @@ int parameters_compare(const struct config_resource *a, const struct config_reso
         return count;
 }
 
-/* --- data --- */
+/* Agents that own data. */
 
-/* What these run, or open for others, is written by one at a time. An agent that is not here is taken for one
- * whose address must not be there twice; `exclusive` says otherwise. */
+/* The agents in these two lists manage data that only one node at a time may write. For any other agent,
+ * haven assumes that only its address must be unique. The group's `exclusive` setting overrides this. */
 static const char *const disk_agents[] = {"heartbeat:Filesystem",
                                           "heartbeat:LVM",
                                           "heartbeat:LVM-activate",
@@ -200,16 +204,16 @@ static const char *const disk_agents[] = {"heartbeat:Filesystem",
                                           "heartbeat:nvmet-namespace",
                                           "linbit:drbd"};
 static const char *const data_agents[] = {
-        /* databases */
+        /* Databases. */
         "heartbeat:pgsql", "heartbeat:pgsqlms", "heartbeat:mysql", "heartbeat:mariadb", "heartbeat:oracle",
         "heartbeat:db2", "heartbeat:sybaseASE", "heartbeat:SAPDatabase", "heartbeat:redis", "heartbeat:slapd",
         "heartbeat:eDir88", "heartbeat:ids", "heartbeat:minio", "heartbeat:rabbitmq-cluster",
         "heartbeat:nfsserver",
-        /* machines that have a disk */
+        /* Virtual machines and containers with a disk. */
         "heartbeat:VirtualDomain", "heartbeat:Xen", "heartbeat:lxc", "heartbeat:ManageVE",
         "heartbeat:vmware"};
 
-/* File systems that many may mount at once. */
+/* File system types that several nodes may mount at once. */
 static const char *const shared_types[] = {"nfs",       "nfs4", "cifs",  "smb3",   "smbfs", "ceph",
                                            "glusterfs", "gfs2", "ocfs2", "lustre", "tmpfs"};
 
@@ -226,7 +230,7 @@ bool ocf_owns_data(const struct config_resource *r)
         const char *type = find(r, "fstype=");
 
         if (r->promotable || r->live_migration)
-                return true; /* only one instance may be written, or run */
+                return true; /* Only one instance may be promoted, or may run. */
         for (size_t i = 0; type && strcmp(r->agent, "heartbeat:Filesystem") == 0 && i < COUNT(shared_types);
              i++)
                 if (strcmp(type, shared_types[i]) == 0)
@@ -235,8 +239,9 @@ bool ocf_owns_data(const struct config_resource *r)
                is_one_of(r->agent, data_agents, COUNT(data_agents));
 }
 
-/* What a database of the group writes lies on its file systems. Two sides that both go on would take them from each
- * other in turn, and clients would meet the errors of the one that has just lost them. */
+/* Databases in the group are assumed to keep their data on the group's file systems. A strong quorum is
+ * required too: two sides that both continue would keep taking the disks from each other, and clients would
+ * get I/O errors from the side that has just lost them. */
 bool config_disks_shut_out(const struct config *c, const struct config_group *g)
 {
         if (config_may_split(c))

@@ -1,26 +1,27 @@
-/* ocf.h - a section `ocf`: a resource agent of the Open Cluster Framework, whose own parameters are settings
- * beside haven's.
+/* The `ocf` section, which configures a resource agent of the Open Cluster Framework (OCF). The agent's
+ * parameters are written as settings next to haven's own.
  *
- * Their names are the agent's, so the table of words does not have them; haven's own here have a '-' in them
- * or are one of two short words that no agent uses. They are kept as NAME=VALUE in `environment`. */
+ * The agent defines the parameter names, so they are not in the settings table. haven's own settings in this
+ * section either contain a '-' or are words that no agent uses. The parameters are stored as NAME=VALUE
+ * strings in `environment`. */
 #pragma once
 
 #include "config/words.h"
 
-/* Whether the section takes settings that no row has. */
+/* Returns true if the section accepts settings that are not in the table. */
 bool section_takes_parameters(const char *section);
-/* Whether such a setting could be an agent's parameter. */
+/* Returns true if `word` is a valid name for an agent parameter. */
 bool parameter_is_name(const char *word);
-/* Keeps a setting that no row has, with its place. */
+/* Stores a setting as an agent parameter of `r`, together with its position. */
 void parameter_take(struct tree *t, const struct entry *e, struct config_resource *r);
 void parameters_print(const struct config_resource *r, const char *indent, FILE *to);
-/* How many differ; with `to`, each is told. */
+/* Returns the number of parameters that differ. Prints each difference unless `to` is NULL. */
 int parameters_compare(const struct config_resource *a, const struct config_resource *b, const char *who,
                        FILE *to);
 
-/* Whether what the agent runs writes to something that must never be written twice. */
+/* Returns true if the resource writes data that two nodes must never write at the same time. */
 bool ocf_owns_data(const struct config_resource *r);
-/* The first of the group that does, or is a file system; NULL: none. */
+/* Returns the group's first resource that is a file system or satisfies ocf_owns_data(), or NULL. */
 const struct config_resource *ocf_data_of(const struct config_group *g);
 
 extern const struct value_type type_ocf_agent;

@@ -1,3 +1,4 @@
+/* Parses, formats and evaluates weekly time periods. */
 #include "config/period.h"
 
 #include <ctype.h>
@@ -20,7 +21,7 @@ static int day_parse(const char *text, size_t n)
         return -EINVAL;
 }
 
-/* "mon" or "sat-mon". */
+/* Parses a day or a range of days, such as "mon" or "sat-mon", and adds them to `bits`. */
 static int days_parse(const char *word, size_t n, uint8_t *bits)
 {
         const char *dash = memchr(word, '-', n);
@@ -36,7 +37,8 @@ static int days_parse(const char *word, size_t n, uint8_t *bits)
         }
 }
 
-/* "8:00" or "24:00". The end of it in *ret_end. */
+/* Parses a time such as "8:00" or "24:00", and sets `*ret_end` to the end of it. Returns the minutes since
+ * midnight, or -EINVAL. */
 static int minute_parse(const char *text, const char **ret_end)
 {
         int hour = 0, minute = 0;
@@ -78,7 +80,7 @@ int period_parse(const char *text, struct config_period *ret_period, char *why, 
                         break;
                 if (isdigit((unsigned char)*at))
                         good = time_parse(at, n, &p) == 0;
-                else /* days stand first */
+                else /* Days must precede times. */
                         good = p.time_count == 0 && days_parse(at, n, &p.days) == 0;
         }
         if (!good) {
@@ -99,7 +101,8 @@ const char *period_format(const struct config_period *p, char text[static PERIOD
         size_t n = 0;
 
         text[0] = '\0';
-        /* from Monday on, runs of days as one; all of them are not said, unless nothing else is */
+        /* List the days from Monday on, and merge consecutive days into ranges. Omit a full week, unless the
+         * result would be empty. */
         for (int i = 1; i <= DAYS && (p->days != ALL_DAYS || p->time_count == 0); i++) {
                 int last = i;
 

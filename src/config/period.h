@@ -1,29 +1,31 @@
-/* period.h - times of the week, as in "mon-fri 8:00-18:00": what they are written as, and whether it is now.
+/* Weekly time periods such as "mon-fri 8:00-18:00", which restrict when alerts are sent.
  *
- * One value is days, then times, each parted by blanks; several values are or-ed. Without days every day is
- * meant, without times the whole day. Times that end before they begin go over midnight and belong to the
- * day on which they begin. Pure; the caller knows the local time. */
+ * A period consists of days followed by time ranges, separated by spaces. A list of periods matches if any of
+ * them matches. Omitting the days means every day, and omitting the times means the whole day. A range that
+ * ends before it begins crosses midnight, and belongs to the day on which it begins. The functions have no
+ * side effects; the caller supplies the local time. */
 #pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
-#define PERIODS_MAX      8 /* values of one setting */
-#define PERIOD_TIMES_MAX 4 /* times in one value */
+#define PERIODS_MAX      8 /* Periods per setting. */
+#define PERIOD_TIMES_MAX 4 /* Time ranges per period. */
 #define PERIOD_TEXT      128
 
 struct config_period {
-        uint8_t days; /* bit 0: Sunday, as tm_wday */
+        uint8_t days; /* Bit 0 is Sunday, as in tm_wday. */
         uint8_t time_count;
         struct {
-                uint16_t from, to; /* minutes of the day; `to` up to 1440, not part of it */
+                uint16_t from, to; /* Minutes since midnight. `to` is exclusive and at most 1440. */
         } time[PERIOD_TIMES_MAX];
 };
 
-/* 0, or -EINVAL with what would be right in `why`. */
+/* Parses a period. Returns 0, or -EINVAL with the expected format in `why`. */
 int period_parse(const char *text, struct config_period *ret_period, char *why, size_t size);
-/* The one canonical form. Returns `text`. */
+/* Formats a period in canonical form. Returns `text`. */
 const char *period_format(const struct config_period *p, char text[static PERIOD_TEXT]);
-/* Whether one of them holds at this minute of this day (tm_wday). None at all: always. */
+/* Returns true if any of the periods contains this minute of this weekday (tm_wday). An empty list always
+ * matches. */
 bool period_holds(const struct config_period *p, size_t count, int weekday, int minute);

@@ -1,3 +1,4 @@
+/* Prints a configuration in its canonical form, from which the digest is computed. */
 #include "config/config.h"
 #include "config/ocf.h"
 #include "config/print_inside.h"
@@ -81,7 +82,8 @@ static void print_watch(const struct config *c, const struct config_watch *w, FI
         fputs("}\n", to);
 }
 
-/* "node alpha {", its words, "}". */
+/* Prints a section without subsections: its heading, such as "node alpha {", its settings and the closing
+ * brace. */
 static void print_section(const struct config *c, const char *section, const char *kind, const char *title,
                           const void *object, FILE *to)
 {
@@ -125,7 +127,8 @@ char *config_text_as_meant(const struct config *c)
         if (!text)
                 abort();
         for (size_t i = 0; c->no_times && i < COUNT(times); i++) {
-                char *line = strstr(text, times[i]); /* the cluster's section stands first */
+                /* The first match is in the cluster section, which comes first. */
+                char *line = strstr(text, times[i]);
                 assert(line);
                 const char *next = strchr(line + 1, '\n');
                 memmove(line, next, strlen(next) + 1);

@@ -1,3 +1,4 @@
+/* Prints the settings of any section, and the pools and virtual services of a director, in canonical form. */
 #include "config/print_inside.h"
 
 #include <stdlib.h>

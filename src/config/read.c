@@ -1,3 +1,4 @@
+/* The tokenizer and the recursive descent parser for configuration files, including include(). */
 #include "config/read.h"
 
 #include "config/secret.h"
@@ -14,7 +15,7 @@
 #include <string.h>
 #include <sys/stat.h>
 
-/* Beyond what 8 MiB of anything sensible hold; each takes memory. */
+/* Limits memory use. No reasonable file of 8 MiB has this many values. */
 #define VALUES_MAX 1000000
 
 #define SIGNS "{}()=,"
@@ -22,19 +23,20 @@
 enum token {
         TOKEN_END,
         TOKEN_WORD,
-        TOKEN_ADD, /* += */
-        TOKEN_SIGN /* and which: one of SIGNS */
+        TOKEN_ADD, /* The operator +=. */
+        TOKEN_SIGN /* One of SIGNS, which is stored in `word`. */
 };
 
-/* One file being read. scan() has been over its text: quotes and braces are closed, comments are blanks. */
+/* The parser state for one file. scan() has already verified that quotes and braces are closed, and has
+ * replaced comments with spaces. */
 struct reader {
         struct tree *tree;
         int file;
         const char *at;
-        int line;         /* of what comes next */
-        enum token token; /* the one read last, */
-        int token_line;   /* where it stands, */
-        char *word;       /* and its text; room for the whole file */
+        int line;         /* The line of `at`. */
+        enum token token; /* The current token. */
+        int token_line;   /* The line of the current token. */
+        char *word;       /* The text of the current token; large enough for the whole file. */
         size_t values;
         bool failed;
         const char *setting; /* the name of the last setting, and the line of its value */
@@ -43,7 +45,7 @@ struct reader {
 
 static void fail(struct reader *r, int line, const char *format, ...) __attribute__((format(printf, 3, 4)));
 
-/* What follows a mistake in the shape cannot be understood: nothing more is read. */
+/* Records a syntax error and stops parsing, because the rest of the file cannot be interpreted reliably. */
 static void fail(struct reader *r, int line, const char *format, ...)
 {
         char text[512];
@@ -58,7 +60,7 @@ static void fail(struct reader *r, int line, const char *format, ...)
         r->failed = r->tree->cut_short = true;
 }
 
-/* --- tokens --- */
+/* Tokens. */
 
 static char escaped(char c)
 {
@@ -72,14 +74,14 @@ static void take_quoted(struct reader *r)
         for (; *r->at != quote; r->at++) {
                 if (*r->at != '\\') {
                         *to++ = *r->at;
-                } else if (quote == '\'') { /* \' and \\ are what follows the backslash, all else is both */
+                } else if (quote == '\'') { /* Only \' and \\ are escapes; any other backslash is kept. */
                         if (!strchr("'\\", *++r->at))
                                 *to++ = '\\';
                         *to++ = *r->at;
                 } else {
                         r->at += 1 + (r->at[1] == '\r');
                         if (*r->at == '\n')
-                                r->line++; /* the text goes on there */
+                                r->line++; /* A line continuation. */
                         else
                                 *to++ = escaped(*r->at);
                 }
@@ -99,7 +101,7 @@ static void next(struct reader *r)
         } else if (*r->at == '"' || *r->at == '\'') {
                 r->token = TOKEN_WORD;
                 take_quoted(r);
-        } else if (*r->at == '+') { /* scan() lets no other pass */
+        } else if (*r->at == '+') { /* scan() allows '+' only in "+=". */
                 r->token = TOKEN_ADD;
                 strcpy(r->word, "+=");
                 r->at += 2;
@@ -118,7 +120,7 @@ static bool is_sign(const struct reader *r, char sign)
         return r->token == TOKEN_SIGN && r->word[0] == sign;
 }
 
-/* --- what is wrong with the shape --- */
+/* Syntax errors. */
 
 /* Replaces the secrets in a word that an error message is about to quote. The caller frees the result. */
 static char *shown_word(const struct reader *r, const char *word, int line)
@@ -173,7 +175,7 @@ static bool has_section(const char *section, const char *word)
         return is_among(word, known, count);
 }
 
-/* As YAML has it. */
+/* Returns true for a known setting followed by a colon, as in YAML. */
 static bool is_setting_with_colon(const char *section, const char *word)
 {
         char bare[64];
@@ -185,8 +187,8 @@ static bool is_setting_with_colon(const char *section, const char *word)
         return has_setting(section, bare);
 }
 
-/* Neither "WORD =" nor "WORD [TITLE] {": what it should have been depends on the word. `section`: where it
- * stands, as in the table of words; NULL: nothing is known of that. */
+/* Reports a keyword that is followed by neither "=" nor "[TITLE] {". The advice depends on the keyword.
+ * `section` is the enclosing section's name in the settings table, or NULL if the table does not apply. */
 static void fail_after(struct reader *r, const char *section, const char *word, int line, bool has_title)
 {
         char *shown = shown_word(r, word, line);
@@ -212,7 +214,7 @@ static void fail_after(struct reader *r, const char *section, const char *word, 
         free(shown);
 }
 
-/* --- the shape --- */
+/* The grammar. */
 
 static struct entry *add(struct reader *r, struct entry *parent, const char *word, const char *title,
                          int line)
@@ -247,7 +249,8 @@ static void read_list(struct reader *r, struct entry *e)
         }
 }
 
-/* Behind the '=', or behind the '+=', which goes on with the list before it. */
+/* Parses the values after '=' or '+='. The latter appends to the preceding entry if that is the same
+ * setting. */
 static void read_values(struct reader *r, struct entry *parent, const char *word, int line)
 {
         struct entry *last = parent->child_count ? parent->child[parent->child_count - 1] : NULL;
@@ -269,7 +272,7 @@ static void read_values(struct reader *r, struct entry *parent, const char *word
 
 static void read_include(struct tree *t, int file, int line, const char *path);
 
-/* Up to its '}': one complaint about an unknown section is enough. */
+/* Skips to the closing '}' of an unknown section, so that the section causes only one error. */
 static void skip_section(struct reader *r)
 {
         for (int depth = 1; depth > 0 && r->token != TOKEN_END;) {
@@ -280,7 +283,7 @@ static void skip_section(struct reader *r)
 
 static void read_section(struct reader *r, struct entry *parent, const char *section);
 
-/* One setting or section, whose word was read last. */
+/* Parses one setting, section or include(). The current token is its keyword. */
 static void read_entry(struct reader *r, struct entry *parent, const char *section)
 {
         char *word = memory_text(r->word), *title = NULL;
@@ -291,7 +294,7 @@ static void read_entry(struct reader *r, struct entry *parent, const char *secti
         if (!is_include && (r->token == TOKEN_ADD || is_sign(r, '='))) {
                 read_values(r, parent, word, line);
         } else if (is_include && parent == r->tree->root && is_sign(r, '(')) {
-                next(r); /* scan() has seen to it that a file in quotes follows, and a ')' */
+                next(r); /* scan() has verified that a quoted file name and a ')' follow. */
                 read_include(r->tree, r->file, line, r->word);
                 next(r);
         } else {
@@ -316,7 +319,7 @@ static void read_entry(struct reader *r, struct entry *parent, const char *secti
         free(title);
 }
 
-/* Up to its '}'; of the file itself, to the end. */
+/* Parses entries up to the closing '}', or at the top level up to the end of the file. */
 static void read_section(struct reader *r, struct entry *parent, const char *section)
 {
         for (next(r); r->token == TOKEN_WORD && !r->failed; next(r))
@@ -365,7 +368,7 @@ void read_path(struct tree *t, const char *path)
         t->cut_short = true;
 }
 
-/* Resolves a relative path from where the including file lies. */
+/* Resolves a relative path against the directory of the including file. */
 static void include_path(const char *from, const char *path, char *to, size_t size)
 {
         const char *slash = strrchr(from, '/');
@@ -385,7 +388,7 @@ static bool is_same_file(const char *a, const char *b)
         return stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino;
 }
 
-/* What it holds takes the place where it is included. */
+/* Parses an included file as if its contents were at the position of the include(). */
 static void include_file(struct tree *t, struct config_place place, const char *name, const char *path)
 {
         char why[SOURCE_WHY];
@@ -413,7 +416,8 @@ static void include_file(struct tree *t, struct config_place place, const char *
         free(text);
 }
 
-/* All that fit, in the order of their names. None is fine, as long as there is a place for them. */
+/* Includes all files that match the pattern, in alphabetical order. It is not an error if none matches,
+ * provided that the directory can be read. */
 static void include_pattern(struct tree *t, struct config_place place, const char *pattern)
 {
         glob_t found = {0};

@@ -1,13 +1,13 @@
-/* read.h - from text to tree.
+/* The parser, which turns the text of a configuration file into a syntax tree.
  *
- * A file is made of `WORD = VALUE`, `WORD = {VALUE, ...}` and `WORD [TITLE] { ... }`. The reader goes by this
- * shape alone, so that a word nobody knows stands in the tree with its place like all others, and whoever
- * builds from the tree (build.h, witness_config.h) says what is wrong with it. */
+ * A file consists of `WORD = VALUE`, `WORD = {VALUE, ...}` and `WORD [TITLE] { ... }`. The parser checks only
+ * this syntax. An unknown keyword is stored in the tree with its position like any other, and the next stage
+ * (build.h or witness_config.h) reports it. */
 #pragma once
 
 #include "config/tree.h"
 
-/* Reads `text` as the file `name` into the tree, and what it includes. */
+/* Parses `text` and the files that it includes into the tree. `name` is the file name for errors. */
 void read_text(struct tree *t, const char *name, const char *text);
-/* Reads `path`. An error to open or read it is a mistake on its line 0. */
+/* Reads and parses `path`. A failure to open or read the file is recorded as an error on line 0. */
 void read_path(struct tree *t, const char *path);

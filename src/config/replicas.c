@@ -1,3 +1,4 @@
+/* The value types for the settings `asynchronous`, `delay`, `never-promote` and `synchronous-strict`. */
 #include "config/replicas.h"
 
 #include "base/text.h"
@@ -7,9 +8,9 @@
 #include <string.h>
 
 #define DELAY_LEAST span_s(1)
-#define DELAY_MOST  span_s(14 * 24 * 3600) /* PostgreSQL accepts less than 25 days */
+#define DELAY_MOST  span_s(14 * 24 * 3600) /* PostgreSQL accepts less than 25 days. */
 
-/* Has the messages of every other list of nodes. */
+/* Validates a node name through type_nodes, so that the errors match those of every other list of nodes. */
 static int check_node(const struct target *to, const char *name, char *why, size_t size)
 {
         struct list {
@@ -21,7 +22,7 @@ static int check_node(const struct target *to, const char *name, char *why, size
         return type_nodes.set(&w, &(struct target){&list, to->config}, name, why, size);
 }
 
-/* Finds or adds the entry of a node. NULL: there is no such node. */
+/* Finds or adds the entry of a node. Returns NULL if there is no such node. */
 static struct config_replica *entry_of(const struct target *to, const char *name, char *why, size_t size)
 {
         struct config_resource *r = to->object;

@@ -1,12 +1,12 @@
-/* replicas.h - the settings of a database that make a node's replica asynchronous, delayed or never promoted. */
+/* The database settings that make a node's replica asynchronous, delayed or never promoted. */
 #pragma once
 
 #include "config/config.h"
 #include "config/words.h"
 
-/* The first three fill `replica` of a struct config_resource. None of them prints its default. */
+/* The first three types fill `replica` in a struct config_resource. None of the four prints its default. */
 extern const struct value_type type_asynchronous, type_delays, type_never_promote, type_later_bool;
 
-/* What the settings mean for one node. A delayed replica is asynchronous, and an asynchronous one is never promoted.
- * All members are zero for an ordinary replica. */
+/* Returns the effective settings for one node. A delayed replica is asynchronous, and an asynchronous one is
+ * never promoted. All members are zero for an ordinary replica. */
 struct config_replica config_replica_on(const struct config_resource *database, const char *node);

@@ -1,3 +1,5 @@
+/* Checks the lexical structure of a configuration file and removes its comments. Called by the parser in
+ * read.c. */
 #include "config/scan.h"
 
 #include "config/secret.h"
@@ -9,18 +11,18 @@
 #include <string.h>
 
 struct scanner {
-        const char *text; /* from its beginning */
+        const char *text; /* The start of the text. */
         char *at;
         int line;
         struct tree *tree;
         int file;
         bool good;
-        bool in_word; /* the character before belongs to an unquoted word */
-        int misled;   /* the last line with a character that misleads: one complaint is enough */
-        int noted;    /* the same of a note */
+        bool in_word; /* The previous character belongs to an unquoted word. */
+        int misled;   /* Last line with an error about a misleading character; one per line is enough. */
+        int noted;    /* Last line with a warning about an invisible character. */
         int depth;
-        int opened[SCAN_DEPTH_MAX]; /* the line of each brace that is open */
-        int hidden;                 /* the last line on which a '#' within a word hides a '}'; 0: none */
+        int opened[SCAN_DEPTH_MAX]; /* The line of each open brace. */
+        int hidden;                 /* Last line on which a '#' within a word hides a '}', or 0. */
 };
 
 static void refuse(struct scanner *s, int line, const char *format, ...)
@@ -59,13 +61,13 @@ static void blank_c_comment(struct scanner *s)
         }
 }
 
-/* A backslash inside double quotes. */
+/* Scans a backslash escape inside double quotes. */
 static void scan_escape(struct scanner *s)
 {
         char c = s->at[1];
 
         if (c == '\r' && s->at[2] == '\n')
-                c = *(++s->at + 1); /* as Windows ends a line */
+                c = *(++s->at + 1); /* Accept a Windows line ending. */
         if (c == '\n')
                 s->line++;
         else if (c != '\0' && !strchr("\"'\\$nt", c))
@@ -73,7 +75,8 @@ static void scan_escape(struct scanner *s)
         s->at += c == '\0' ? 1 : 2;
 }
 
-/* In quotes a typographic quote is one, and people see it. What they cannot see is hardly meant. */
+/* Warns about an invisible character inside quotes, which is rarely intended. Visible characters such as
+ * typographic quotes are accepted there. */
 static void note_unseen(struct scanner *s)
 {
         char trap[TRAP_TEXT];
@@ -137,7 +140,7 @@ static void scan_close(struct scanner *s)
         s->at++;
 }
 
-/* include("FILE") */
+/* Scans the parenthesized argument of include("FILE"). */
 static void scan_call(struct scanner *s)
 {
         int line = s->line;
@@ -155,7 +158,7 @@ static void scan_call(struct scanner *s)
                 refuse(s, line, "parentheses must contain one quoted file name, as in include(\"FILE\")");
 }
 
-/* A character beyond ASCII outside of quotes. */
+/* Scans a non-ASCII byte outside quotes. */
 static void scan_letter(struct scanner *s)
 {
         char trap[TRAP_TEXT];
@@ -187,7 +190,8 @@ static bool may_be_secret(const struct scanner *s, const char *word)
         return strstr(text, "://") && strpbrk(text, "@?");
 }
 
-/* expect = Ticket#42: right, and hardly what was meant. */
+/* Warns about a '#' within a word, as in `expect = Ticket#42`. It starts a comment, which is valid but rarely
+ * intended. */
 static void note_cut_word(struct scanner *s)
 {
         const char *word = s->at;
@@ -208,7 +212,7 @@ static void note_cut_word(struct scanner *s)
                           (int)(s->at - word), word, (int)(s->at - word + (ptrdiff_t)rest), word);
 }
 
-/* One step outside of quotes and comments. */
+/* Scans the next character, comment or quoted string. */
 static void scan_plain(struct scanner *s)
 {
         char c = *s->at;
@@ -255,7 +259,8 @@ static void scan_plain(struct scanner *s)
         }
 }
 
-/* With the comments gone: whatever is left is part of a value, which goes into mails and messages. */
+/* Rejects invalid UTF-8. This runs after comments have been blanked, so the remaining bytes belong to values,
+ * which may appear in emails and messages. */
 static void scan_bytes(struct scanner *s, const char *text)
 {
         int line = 1, refused = 0;

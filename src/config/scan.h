@@ -1,11 +1,12 @@
-/* scan.h - what is wrong with a text before anybody asks what it means: quotes and braces without an end,
- * what is no text, and characters that only look like others. Comments are blanked, lines kept, so that
- * whoever reads on (read.h) meets words and signs alone. */
+/* The lexical pass over a configuration file. It finds unclosed quotes and braces, invalid bytes, and
+ * misleading characters. It also replaces comments with spaces, keeping the line numbers, so that the parser
+ * (read.h) sees only tokens. */
 #pragma once
 
 #include "config/tree.h"
 
-#define SCAN_DEPTH_MAX 8 /* braces within braces */
+#define SCAN_DEPTH_MAX 8 /* Maximum nesting depth of braces. */
 
-/* Blanks comments in `text` in place. Mistakes go to `t` under `file`; false if there are any. */
+/* Scans `text` and blanks its comments in place. Records errors in `t` for the file with index `file`, and
+ * returns false if there are any. */
 bool scan(char *text, struct tree *t, int file);

@@ -1,3 +1,4 @@
+/* Heuristics that find passwords and tokens in settings, URLs, option lists and command lines. */
 #include "config/secret.h"
 
 #include "base/text.h"
@@ -18,7 +19,7 @@ static void hide_all(const char *text, FILE *to)
         fputs(text[0] ? SECRET_SIGN : "\"\"", to);
 }
 
-/* NAME=VALUE, or a header's Name: value. */
+/* Masks the value in NAME=VALUE, or in a header of the form "Name: value". */
 static void hide_value(const char *text, FILE *to)
 {
         size_t name = strcspn(text, "=:");
@@ -59,7 +60,7 @@ bool secret_is_named(const char *name)
         return false;
 }
 
-/* The length of NAME in "NAME=" at the start of the text, if the name indicates a secret; otherwise 0. */
+/* Returns the length of NAME if the text starts with "NAME=" and the name indicates a secret, otherwise 0. */
 static size_t secret_option(const char *text)
 {
         char name[64];
@@ -69,8 +70,8 @@ static size_t secret_option(const char *text)
         return text[n] == '=' && secret_is_named(name) ? n : 0;
 }
 
-/* A list of options such as "username=app,password=secret", or a URL with a login. Everything after the first secret is
- * hidden, because a password may itself contain the separator. */
+/* Masks a list of options such as "username=app,password=secret", or a URL with a login. Everything after the
+ * first secret is hidden, because a password may itself contain the separator. */
 static void hide_options(const char *text, FILE *to)
 {
         while (*text) {
@@ -103,7 +104,8 @@ char *secret_parameter(const char *name, const char *value)
         return result;
 }
 
-/* Whether such an option is followed by a secret: --password, --auth-token; -p of many is a port. */
+/* Returns true if `value`, the argument of this option, is probably a secret, as for --password or
+ * --auth-token. For many programs, -p is a port instead. */
 static bool asks_for_secret(const char *option, size_t n, const char *value)
 {
         char name[64];
@@ -168,7 +170,7 @@ static void hide_in_url(const char *word, size_t n, FILE *to)
 /* What looks like a password among the arguments. The words of a quoted script, as in sh -c '...', are examined too. */
 static void hide_arguments(const char *text, FILE *to)
 {
-        bool secret = false; /* the next word is */
+        bool secret = false; /* The next argument is a secret. */
 
         while (*text) {
                 const char *word = text + strspn(text, " \t"), *bare = word + strspn(word, QUOTES);
@@ -217,7 +219,7 @@ static hide_fn *hide_of(const struct word *w)
         if (strcmp(w->name, "options") == 0)
                 return hide_options;
         if (strcmp(w->section, "alert webhook") == 0 && strcmp(w->name, "url") == 0)
-                return hide_path; /* with many services whoever knows it may post */
+                return hide_path; /* With many services, the URL's path is the credential. */
         if (w->type == &type_own_url || w->type == &type_url || w->type == &type_endpoints ||
             w->type == &type_mail_server)
                 return hide_login;
@@ -226,7 +228,8 @@ static hide_fn *hide_of(const struct word *w)
         return w->type == &type_command || w->type == &type_mirror_command ? hide_arguments : NULL;
 }
 
-/* One value as quoted_print() wrote it, from `text` on: without quotes in `raw`. Returns what follows it. */
+/* Copies one value in the format of quoted_print() to `raw`, without quotes and escapes. Returns the text
+ * that follows the value. */
 static const char *unquote(const char *text, char *raw)
 {
         bool quoted = *text == '"';
@@ -270,7 +273,7 @@ char *secret_hide(const struct word *w, const char *text)
                 text = unquote(text, raw);
                 char *hidden = hidden_by(hide, raw);
                 if (strstr(hidden, SECRET_SIGN))
-                        fputs(hidden, to); /* without quotes: it must not be read back */
+                        fputs(hidden, to); /* Unquoted, so that the parser rejects it. */
                 else
                         quoted_print(raw, to);
                 free(hidden);
@@ -280,9 +283,10 @@ char *secret_hide(const struct word *w, const char *text)
         return result;
 }
 
-/* --- a whole configuration --- */
+/* Masking a whole configuration. */
 
-/* A parameter of an OCF agent. False: it holds no secret, and nothing was printed. */
+/* Prints a parameter of an OCF agent with its secret masked. Returns false, and prints nothing, if the
+ * parameter has no secret. */
 static bool print_secret_parameter(const struct walk_line *line, FILE *to)
 {
         size_t head = (size_t)(line->value - line->text);
@@ -293,7 +297,7 @@ static bool print_secret_parameter(const struct walk_line *line, FILE *to)
         char *shown = secret_parameter(name, value + (value[0] == '"'));
         bool secret = strcmp(shown, value + (value[0] == '"')) != 0 || secret_is_named(name);
         if (secret)
-                fprintf(to, "%s%s\n", name, shown); /* without quotes: it must not be read back */
+                fprintf(to, "%s%s\n", name, shown); /* Unquoted, so that the parser rejects it. */
         free(name);
         free(value);
         free(shown);

@@ -1,17 +1,20 @@
-/* secret.h - settings as anybody may read them: logs go to log servers, and people paste their configuration
- * when they ask for help. What is left out is written *** outside of quotes, which no file is taken with. */
+/* Masks the secrets in settings, because logs are sent to log servers and users paste their configuration
+ * when they ask for help. A secret is replaced with an unquoted ***, which the parser rejects, so that masked
+ * output cannot be loaded by accident. */
 #pragma once
 
 #include "config/url.h"
 #include "config/words.h"
 
-/* `text` is the setting's value as word_text() has it. The same without its secrets; the caller frees it. */
+/* Returns a copy of `text` with its secrets masked. `text` is the value of `w` as word_text() formats it. The
+ * caller frees the result. */
 char *secret_hide(const struct word *w, const char *text);
-/* The same of one value as it was read, which may be wrong. */
+/* Like secret_hide(), but for a single raw value from the file, which may be invalid. */
 char *secret_open(const struct word *w, const char *value);
-/* Whether a parameter of that name holds one, as far as a name can tell. */
+/* Returns true if the name of a parameter suggests that its value is a secret. */
 bool secret_is_named(const char *name);
-/* The value of an OCF agent's parameter without its secrets, which may also be among options. The caller frees it. */
+/* Returns the value of an OCF agent's parameter with its secrets masked, including those within a list of
+ * options. The caller frees the result. */
 char *secret_parameter(const char *name, const char *value);
 /* A word that follows the value of `setting` in a syntax error, and may be the rest of that value. The caller frees the result. */
 char *secret_stray_word(const char *setting, const char *word);

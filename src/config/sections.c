@@ -1,4 +1,5 @@
-/* Which sections a configuration file can have, and where (words.h). */
+/* The table of the sections that a configuration file can have, and of how they nest. The functions are
+ * declared in words.h. */
 #include "config/words.h"
 
 #include "base/text.h"

@@ -1,3 +1,5 @@
+/* Builds a struct cluster_settings from the configuration, for haven-core and for the validation of placement
+ * constraints. */
 #include "config/settings.h"
 
 #include "base/text.h"
@@ -29,7 +31,7 @@ static void set_copies(const struct config *c, const struct config_resource *cop
         if (!copy)
                 return;
         to->copies = true;
-        /* MariaDB's semi-synchronous replication waits for one of its replicas, whichever that is */
+        /* MariaDB's semi-synchronous replication waits for any one replica. */
         to->copies_max = copy->kind == RESOURCE_MARIADB ? 1 : 0;
         text_copy(to->copies_unit, sizeof(to->copies_unit),
                   copy->kind == RESOURCE_MARIADB ? "transactions" : "bytes");
@@ -76,7 +78,8 @@ static uint64_t bits(const struct config *c, char *const *names)
         return found;
 }
 
-/* `with` and `apart` hold for both, whoever says it. */
+/* Records the `with` and `apart` constraints of group `g`. They apply to both groups, whichever one declares
+ * them. The exception is `with` an `everywhere` group, which is recorded one-way in `company`. */
 static void set_both(struct cluster_settings *s, uint8_t g, uint64_t with, uint64_t apart)
 {
         for (uint8_t o = 0; o < s->group_count; o++) {
@@ -95,7 +98,7 @@ static void set_both(struct cluster_settings *s, uint8_t g, uint64_t with, uint6
         }
 }
 
-/* Who goes with one goes with all that go with it. */
+/* Computes the transitive closure of `with`. */
 static void close_with(struct cluster_settings *s)
 {
         for (bool grew = true; grew;) {
@@ -111,7 +114,8 @@ static void close_with(struct cluster_settings *s)
         }
 }
 
-/* A failure of an everywhere group also stops the everywhere groups that run with it, and so affects their followers. */
+/* Computes the transitive closure of `company`. A failure of an `everywhere` group also stops the
+ * `everywhere` groups that run with it, and so affects the groups that depend on those. */
 static void close_company(struct cluster_settings *s)
 {
         for (uint8_t via = 0; via < s->group_count; via++)

@@ -1,10 +1,10 @@
-/* settings.h - what of the configuration the brain is told: nodes and groups, and how groups stand to each
- * other, as bits instead of names. */
+/* Converts the configuration into the settings of the cluster state machine: nodes, groups, and placement
+ * constraints as bit masks instead of names. */
 #pragma once
 
 #include "cluster/cluster.h"
 #include "config/config.h"
 
-/* Fills nodes, capacities and groups; the rest of *s is the caller's. Names of groups that there are not are
- * passed over: judge_company.c has complained of them. */
+/* Fills the nodes, capacities and groups in `s`; the caller fills the rest. Unknown group names are ignored,
+ * because judge_company.c reports them. */
 void settings_groups(const struct config *config, struct cluster_settings *s);

@@ -1,3 +1,4 @@
+/* Reads a configuration file, and checks its size, permissions and encoding. */
 #include "config/source.h"
 
 #include "base/encoding.h"
@@ -11,11 +12,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* So that no slip takes all memory: a thousand virtual services of ten servers each have 650 KiB, and with
- * all their defaults, as config_print() writes them, 3.7 MiB. */
+/* Keeps a wrong file from exhausting memory. A thousand virtual services with ten servers each take 650 KiB,
+ * or 3.7 MiB with all defaults as config_print() writes them. */
 #define FILE_SIZE_MAX (8 * 1024 * 1024)
 
-/* Whether such a file can be taken. What it says is done as the user who reads it, and that is root. */
+/* Returns true if the file's type, size and mode are acceptable. Commands in the file run as the user who
+ * reads it, which is usually root. */
 static bool is_good(const char *path, const struct stat *st, char why[static SOURCE_WHY])
 {
         if (!S_ISREG(st->st_mode))
@@ -32,7 +34,8 @@ static bool is_good(const char *path, const struct stat *st, char why[static SOU
         return false;
 }
 
-/* Whoever may write it becomes root: often that is meant, and sometimes a slip of `cp -p`. */
+/* Warns if a user other than root can write the file, and so gain root privileges. That is often intended,
+ * but is sometimes a side effect of `cp -p`. */
 static void look_at_owner(const char *path, const struct stat *st, char why[static SOURCE_WHY])
 {
         why[0] = '\0';
@@ -49,7 +52,7 @@ static void look_at_owner(const char *path, const struct stat *st, char why[stat
                         st->st_gid, path);
 }
 
-/* Bytes read, or a negative errno. */
+/* Reads until `size` bytes or the end of the file. Returns the number of bytes, or a negative errno. */
 static ssize_t read_all(int fd, char *text, size_t size)
 {
         size_t n = 0;
@@ -67,7 +70,8 @@ static ssize_t read_all(int fd, char *text, size_t size)
         return (ssize_t)n;
 }
 
-/* Whether so many bytes are text; `n` may be a negative errno. */
+/* Returns true if the `n` bytes are text. `n` may be a negative errno from read_all(), which is then
+ * described in `why`. */
 static bool is_text(const char *text, ssize_t n, char why[static SOURCE_WHY])
 {
         const char *nul = n > 0 ? memchr(text, '\0', (size_t)n) : NULL;
@@ -85,14 +89,14 @@ static bool is_text(const char *text, ssize_t n, char why[static SOURCE_WHY])
         return why[0] == '\0';
 }
 
-/* What editors put before a text and at the end of its lines says nothing. */
+/* Removes a byte-order mark, and converts line endings that consist of only a carriage return. */
 static void normalize(char *text)
 {
         size_t mark = encoding_mark_size(text);
 
         for (char *c = text; mark && (*c = c[mark]) != '\0';)
                 c++;
-        if (!strchr(text, '\n')) /* an old Macintosh's: carriage returns alone */
+        if (!strchr(text, '\n')) /* Classic Mac OS line endings. */
                 for (char *c = text; (c = strchr(c, '\r'));)
                         *c = '\n';
 }
@@ -114,7 +118,7 @@ char *source_take(int fd, char why[static SOURCE_WHY])
 
 char *source_read(const char *path, char why[static SOURCE_WHY])
 {
-        /* what is looked at and what is read must be one file: by descriptor, not by name */
+        /* Check and read through one descriptor, so that both apply to the same file. */
         int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
         char *text = NULL;
         struct stat st;

@@ -1,3 +1,4 @@
+/* The thread-local flag that selects strict or lenient validation. */
 #include "config/strict.h"
 
 static _Thread_local bool tolerant;

@@ -1,12 +1,13 @@
-/* strict.h - files that an earlier release took.
+/* Compatibility with configuration files that an earlier release accepted.
  *
- * A later release knows more mistakes, and whoever writes a file is to hear of them. But a server that boots
- * after an upgrade must not stay away for what it has run with for years: see config_load_at_start(). So
- * whatever 22ef7ed took is refused under strict() alone, and otherwise means what it meant to it. */
+ * Later releases detect more errors, and the author of a file should be told about them. However, a server
+ * that boots after an upgrade must not stay out of the cluster because of a file that it has used for years
+ * (see config_load_at_start()). Anything that revision 22ef7ed accepted must therefore be rejected only if
+ * strict() is true, and otherwise keep the meaning that it had in that revision. */
 #pragma once
 
 #include <stdbool.h>
 
-/* Of this thread; true unless somebody has said otherwise. */
+/* Returns true unless the calling thread has called strict_set(false). */
 bool strict(void);
 void strict_set(bool on);

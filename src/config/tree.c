@@ -1,3 +1,4 @@
+/* Creates and frees the syntax tree, and collects and reports errors and warnings. */
 #include "config/tree.h"
 
 #include <assert.h>
@@ -31,7 +32,8 @@ char *memory_text(const char *text)
         return p;
 }
 
-/* A list grows to twice its length: one by one would copy it as often as it has members. */
+/* Makes space for one more element. The capacity doubles whenever `count` is a power of two, to avoid copying
+ * the list on every append. */
 static void *list_grow(void *list, size_t count, size_t size)
 {
         return count & (count - 1) ? list : memory_grow(list, count ? 2 * count : 1, size);
@@ -62,7 +64,7 @@ int tree_add_file(struct tree *t, const char *name)
         return (int)t->file_count++;
 }
 
-/* A message is a line; what a person wrote may be anything. */
+/* Truncates a message and turns it into a single line, because it may quote arbitrary input. */
 static void make_line(char *text)
 {
         size_t n = strlen(text);
@@ -70,7 +72,7 @@ static void make_line(char *text)
         if (n > MISTAKE_SIZE_MAX) {
                 n = MISTAKE_SIZE_MAX;
                 while (n > 0 && ((unsigned char)text[n] & 0xc0) == 0x80)
-                        n--; /* not within a letter */
+                        n--; /* Do not cut a UTF-8 sequence. */
                 memcpy(text + n, "...", sizeof("..."));
         }
         for (; *text; text++)

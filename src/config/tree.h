@@ -1,7 +1,8 @@
-/* tree.h - a configuration file as it was written: sections, words, values, each with its place.
+/* The syntax tree of a configuration file: sections, settings and values with their positions. The tree also
+ * collects errors and warnings.
  *
- * The tree knows nothing of what words mean. It is built by read.h, judged by build.h, and thrown away.
- * Memory that cannot be had ends the process: a configuration is read at start, or by `haven check`. */
+ * The tree does not interpret keywords. read.h creates it, build.h and judge.h evaluate it, and then it is
+ * freed. An allocation failure aborts the process. */
 #pragma once
 
 #include "config/config.h"
@@ -13,55 +14,60 @@ struct value {
         int line;
 };
 
+/* A setting or a section. */
 struct entry {
-        char *word;  /* "group", "heartbeat" */
-        char *title; /* of a section; NULL: it has none */
+        char *word;  /* The keyword, such as "group" or "heartbeat". */
+        char *title; /* The section's title, or NULL. */
         bool section;
-        struct config_place place; /* its file is an index into tree.file */
-        size_t value_count;        /* of a setting */
+        struct config_place place; /* place.file is an index into tree.file. */
+        size_t value_count;        /* For a setting. */
         struct value *value;
-        size_t child_count; /* of a section */
+        size_t child_count; /* For a section. */
         struct entry **child;
 };
 
 struct mistake {
         struct config_place place;
-        size_t order; /* of being found: what breaks a tie */
+        size_t order; /* Order of detection, which breaks ties when sorting. */
         char *text;
 };
 
-#define MISTAKES_MAX 100 /* nobody reads more */
+#define MISTAKES_MAX 100 /* Further errors are dropped. */
 
 struct tree {
         struct entry *root;
-        const char *vocabulary; /* what the outermost section is called in the table of words; NULL: it is not
-                                   there */
+        /* The name of the top level in the settings table, or NULL if the table does not describe this
+         * file. */
+        const char *vocabulary;
         size_t file_count;
-        char *file[CONFIG_FILES_MAX]; /* in the order of being read; 0 is the one asked for */
-        bool cut_short;               /* a syntax error hid the rest: what is missing may only be hidden */
-        size_t server_count;          /* real servers of directors, built so far */
+        char *file[CONFIG_FILES_MAX]; /* In the order in which they were read; 0 is the main file. */
+        bool cut_short;      /* Part of the input was not processed, so do not report anything as missing. */
+        size_t server_count; /* Number of real servers built so far, in all directors. */
         size_t mistake_count;
-        struct mistake *mistake; /* the first MISTAKES_MAX of them */
-        char *notes;             /* lines FILE:LINE: TEXT; NULL: none */
+        struct mistake *mistake; /* The first MISTAKES_MAX errors. */
+        char *notes;             /* Warnings as lines FILE:LINE: TEXT, or NULL. */
         size_t note_count;
 };
 
 void tree_init(struct tree *t, const char *vocabulary);
 void tree_done(struct tree *t);
-/* Index of a new file, or -1 when there are too many. */
+/* Adds a file name, and returns its index, or -1 if there are too many files. */
 int tree_add_file(struct tree *t, const char *name);
+/* Records an error, which makes the configuration invalid. */
 void tree_mistake(struct tree *t, struct config_place where, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
-/* What is right, and may have been meant otherwise: the first MISTAKES_MAX of them are kept. */
+/* Records a warning about something that is valid but may be unintended. The first MISTAKES_MAX warnings are
+ * kept. */
 void tree_note(struct tree *t, struct config_place where, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
-/* "line 7", or "line 7 of FILE" when that is another file than `from`, where this is reported. */
 #define PLACE_TEXT 320
+/* Formats `where` as "line 7", or as "line 7 of FILE" if it is not in the file `from`, for which the message
+ * is reported. Returns `text`. */
 const char *tree_place(const struct tree *t, int from, struct config_place where,
                        char text[static PLACE_TEXT]);
-/* There are as many mistakes as are told: no need to look for another. */
+/* Returns true once MISTAKES_MAX errors have been recorded, so that the caller can stop looking for more. */
 bool tree_is_full(const struct tree *t);
-/* Reports all mistakes in the order of the files and their lines. */
+/* Reports all errors, sorted by file and line. */
 void tree_report(struct tree *t, config_mistake_fn *on_mistake, void *user);
 
 struct entry *entry_new(const char *word, const char *title, struct config_place where);
@@ -69,12 +75,12 @@ void entry_free(struct entry *e);
 /* Takes ownership of `child`. */
 void entry_add(struct entry *parent, struct entry *child);
 void entry_add_value(struct entry *e, const char *text, int line);
-/* The first child of this word, or NULL. */
+/* Returns the first child with this keyword, or NULL. */
 const struct entry *entry_find(const struct entry *e, const char *word);
-/* Children of this word. */
+/* Returns the number of children with this keyword. */
 size_t entry_count(const struct entry *e, const char *word);
 
-/* calloc, realloc and strdup that cannot fail. */
+/* Variants of calloc(), reallocarray() and strdup() that abort instead of failing. */
 void *memory_new(size_t count, size_t size);
 void *memory_grow(void *array, size_t count, size_t size);
 char *memory_text(const char *text);

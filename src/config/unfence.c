@@ -1,3 +1,4 @@
+/* Derives SCSI reservation keys, and validates fence sections with `unfence = yes`. */
 #include "config/unfence.h"
 
 #include "base/text.h"
@@ -34,7 +35,7 @@ const char *unfence_key(const struct config *c, const struct config_fence *f, in
         const char *key = fence_entry(f->option, "key");
 
         key = key ? key : fence_entry(f->plug, c->node[node].name);
-        if (key || !is_agent(f, "fence_scsi")) /* the key of fence_mpath must match multipath.conf */
+        if (key || !is_agent(f, "fence_scsi")) /* The key of fence_mpath must match multipath.conf. */
                 return key;
         /* The agent compares keys as text, so the first digit must not be 0. */
         text_format(generated, UNFENCE_KEY, "%08" PRIx32 "%08" PRIx32, text_id(c->cluster) | 0x10000000,
@@ -67,7 +68,7 @@ uint32_t unfence_digest(const struct config *c, const struct config_fence *f, in
         return digest;
 }
 
-/* --- validation --- */
+/* Validation. */
 
 static bool is_key(const char *key)
 {
@@ -76,7 +77,7 @@ static bool is_key(const char *key)
         return n > 0 && n <= KEY_DIGITS && key[n] == '\0' && key[0] != '0';
 }
 
-/* Another node that has the key in `f` or in an earlier section, or -1. */
+/* Returns another node that has the same key in `f` or in an earlier section, or -1. */
 static int other_owner(const struct config *c, const struct config_fence *f, size_t index, const char *key)
 {
         char generated[UNFENCE_KEY];
@@ -182,7 +183,8 @@ bool fence_only_isolates(const struct config *c, int node)
         return false;
 }
 
-/* Each side of a partition has a quorum. The fenced side would keep its groups, or start them once it has been unfenced. */
+/* Rejects storage fencing alone if both sides of a partition can have a quorum. The fenced side would keep
+ * its groups, or start them once it has been unfenced. */
 static void judge_quorum(struct tree *t, const struct config *c, const struct config_fence *f)
 {
         for (size_t i = 0; config_may_split(c) && i < f->node_count; i++) {
@@ -196,7 +198,8 @@ static void judge_quorum(struct tree *t, const struct config *c, const struct co
         }
 }
 
-/* The node counts as fenced, although its own copy of the data is still writable. */
+/* Rejects storage fencing alone for replicated data. The node would count as fenced, although its own copy of
+ * the data is still writable. */
 static void judge_replicas(struct tree *t, const struct config *c, const struct config_fence *f)
 {
         for (const struct config_group *g = c->group; g < c->group + c->group_count; g++) {

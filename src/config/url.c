@@ -1,3 +1,4 @@
+/* Masks the credentials in a URL, and validates its host and port. */
 #include "config/url.h"
 
 #include "config/strict.h"
@@ -5,7 +6,7 @@
 #include <ctype.h>
 #include <string.h>
 
-/* The first of `characters` between `text` and `end`, or `end`. */
+/* Returns the first of `characters` between `text` and `end`, or `end`. */
 static const char *find_any(const char *text, const char *end, const char *characters)
 {
         while (text < end && !strchr(characters, *text))
@@ -48,7 +49,8 @@ void url_print_masked(const char *url, size_t length, bool hide_path, FILE *to)
                         query < end && *query == '?' ? "?" SECRET_SIGN : "");
 }
 
-/* 127.0.0.010 is 127.0.0.8 for who reads as C does, and 127.0.0.10 for people. */
+/* Returns true for an IPv4 address with a leading zero. The C library reads 127.0.0.010 as 127.0.0.8, whereas
+ * the user probably means 127.0.0.10. */
 static bool has_octal_part(const char *host, size_t n)
 {
         bool begins = true;
@@ -63,7 +65,8 @@ static bool has_octal_part(const char *host, size_t n)
         return false;
 }
 
-/* 1o.0.0.111: no name ends in a number (RFC 1123 2.1). */
+/* Returns true for a mistyped address such as 1o.0.0.111. A host name cannot end in a number (RFC 1123,
+ * section 2.1). */
 static bool is_spoilt_address(const char *host, size_t n)
 {
         const char *last = memrchr(host, '.', n);
@@ -72,7 +75,7 @@ static bool is_spoilt_address(const char *host, size_t n)
         return rest > 0 && strspn(last + 1, "0123456789") >= rest && strspn(host, "0123456789.") < n;
 }
 
-/* What follows the host's ':', if one does; those in [2001:db8::1] are none. */
+/* Returns the text after the ':' that follows the host, or NULL. The colons in [2001:db8::1] do not count. */
 static const char *url_port(const char *host, size_t n)
 {
         const char *bracket = memrchr(host, ']', n);

@@ -1,4 +1,4 @@
-/* url.h - the rules that apply to every URL in the configuration. */
+/* Validation and masking that apply to every URL in the configuration. */
 #pragma once
 
 #include "base/redact.h"

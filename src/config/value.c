@@ -1,3 +1,5 @@
+/* The basic value types of settings (durations, numbers, keywords, strings and addresses), and the formatting
+ * of values. See struct value_type in words.h. */
 #include "config/words.h"
 
 #include "base/text.h"
@@ -75,7 +77,7 @@ char *word_text(const struct word *w, const struct target *from)
         if (!w->type->put)
                 return NULL;
         w->type->put(w, from, &texts);
-        if (!w->list && texts.count == 1 && is_plain(texts.text[0])) { /* nearly all: no stream for them */
+        if (!w->list && texts.count == 1 && is_plain(texts.text[0])) { /* Fast path for nearly all values. */
                 result = texts.text[0];
                 texts.count = 0;
                 texts_free(&texts);
@@ -98,7 +100,7 @@ char *word_text(const struct word *w, const struct target *from)
         return result;
 }
 
-/* A span that reads back to the same: the largest unit that divides it. */
+/* Formats a duration in the largest unit that divides it, so that it parses back to the same value. */
 static void put_exact_span(span s, struct texts *to)
 {
         static const struct {
@@ -225,7 +227,7 @@ static void bool_put(const struct word *w, const struct target *from, struct tex
 
 const struct value_type type_bool = {"yes or no", bool_set, bool_put};
 
-/* Index among the choices; or -EINVAL, and they are named. */
+/* Returns the index of `text` among the choices, or -EINVAL with the list of choices in `why`. */
 static int choose(const struct word *w, const char *text, char *why, size_t size)
 {
         size_t used;
@@ -249,7 +251,7 @@ static int choice_set(const struct word *w, const struct target *to, const char 
 
         if (i < 0)
                 return i;
-        *FIELD(int, w, to) = i; /* enums of config.h have the size of int */
+        *FIELD(int, w, to) = i; /* The enums of config.h have the size of an int. */
         return 0;
 }
 
@@ -269,7 +271,7 @@ static void later_choice_put(const struct word *w, const struct target *from, st
 
 const struct value_type type_later_choice = {"a keyword", choice_set, later_choice_put};
 
-/* As type_later_choice, for a number whose default is 0. */
+/* Like type_later_choice, but for a number whose default is 0. */
 static void later_int_put(const struct word *w, const struct target *from, struct texts *to)
 {
         if (*FIELD(int, w, from) != 0)
@@ -280,7 +282,8 @@ const struct value_type type_later_int = {"a number", int_set, later_int_put};
 
 #define PROFILE_AUTO 3
 
-/* Only a choice: what follows from it is computed by whoever builds the cluster. */
+/* Validates the profile and records whether it is "auto". set_profile() in build.c derives the timing
+ * values. */
 static int profile_set(const struct word *w, const struct target *to, const char *text, char *why,
                        size_t size)
 {
@@ -292,7 +295,7 @@ static int profile_set(const struct word *w, const struct target *to, const char
         return 0;
 }
 
-/* Of the others heartbeat and dead are all that is left. */
+/* Prints only the profile "auto". The other profiles are fully expressed by `heartbeat` and `dead`. */
 static void profile_put(const struct word *w, const struct target *from, struct texts *to)
 {
         if (((const struct config *)from->object)->pace)
@@ -340,7 +343,8 @@ static void text_put(const struct word *w, const struct target *from, struct tex
 
 const struct value_type type_text = {"a string", text_set, text_put};
 
-/* As fstab names disks: where the same names are as paths. */
+/* Recognizes an fstab-style disk name such as UUID=..., and returns the suffix of the equivalent directory
+ * /dev/disk/by-*, or NULL. */
 static const char *disk_folder(const char *text, size_t *ret_skip)
 {
         static const char *const tag[][2] = {{"UUID=", "uuid"},
@@ -387,7 +391,8 @@ static int name_set(const struct word *w, const struct target *to, const char *t
 
 const struct value_type type_name = {"a name", name_set, text_put};
 
-/* In quotes too no user and no interface is called so. */
+/* Stores a user or interface name. Misleading characters are rejected even in quotes, because no such name
+ * contains them. */
 static int name_of_system_set(const struct word *w, const struct target *to, const char *text, char *why,
                               size_t size)
 {
@@ -412,7 +417,7 @@ static int user_set(const struct word *w, const struct target *to, const char *t
 
 const struct value_type type_user = {"a user name", user_set, text_put};
 
-/* The kernel's rules: dev_valid_name() in net/core/dev.c */
+/* Follows the kernel's rules in dev_valid_name() (net/core/dev.c). */
 static int device_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
 {
         if (strpbrk(text, "/: \t") || strcmp(text, ".") == 0 || strcmp(text, "..") == 0) {

@@ -1,4 +1,4 @@
-/* Values of the words that only a floating address has. */
+/* The value types for the settings of a virtual IP. */
 #include "config/words.h"
 
 #include "base/text.h"
@@ -64,7 +64,7 @@ static void routes_put(const struct word *w, const struct target *from, struct t
 
 const struct value_type type_routes = {"routes", routes_set, routes_put};
 
-/* The kernel's own: default, main and local (linux/rtnetlink.h). */
+/* The kernel's reserved tables: default, main and local (linux/rtnetlink.h). */
 #define TABLE_OWN_FIRST 253
 #define TABLE_OWN_LAST  255
 

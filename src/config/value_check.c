@@ -1,4 +1,5 @@
-/* Types of values that checks alone have. Texts are memory of the check's own. */
+/* The value types for the settings of health checks, a few of which other sections use too. Strings are
+ * allocated, and belong to the check. */
 #include "config/words.h"
 
 #include "base/perl.h"
@@ -16,7 +17,7 @@
 
 #define BYTES_MAX (1LL << 50)
 
-/* An empty text is none: NULL. */
+/* Stores an allocated copy of the string. An empty string is stored as NULL. */
 static int string_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
 {
         char **field = FIELD(char *, w, to);
@@ -48,8 +49,8 @@ static void string_drop(const struct word *w, const struct target *of)
 
 const struct value_type type_string = {"a string", string_set, string_put, string_drop};
 
-/* The scheme, a host, no blanks: what is finer, libcurl says in the checker; it is not loaded for this here.
- */
+/* Checks the scheme and the host, and rejects spaces. libcurl validates the rest in the helper process; it is
+ * not loaded here just for this. */
 static bool url_is_good(const char *text, char *why, size_t size)
 {
         size_t scheme = strncmp(text, "http://", 7) == 0 ? 7 : strncmp(text, "https://", 8) == 0 ? 8 : 0;
@@ -93,7 +94,8 @@ static int own_url_set(const struct word *w, const struct target *to, const char
 
 const struct value_type type_own_url = {"a URL", own_url_set, string_put, string_drop};
 
-/* glibc unrolls x{n}: nested ones, or a large one, take all memory there is. */
+/* Returns false if the repetition counts are too large. glibc expands x{n}, so nested or large counts can
+ * exhaust memory. */
 static bool regex_is_modest(const char *text)
 {
         long product = 1;
@@ -115,7 +117,7 @@ static bool regex_is_modest(const char *text)
         return true;
 }
 
-/* One of Perl's, behind its mark. */
+/* Validates and stores a Perl-compatible expression, which perl_is() has recognized by its prefix. */
 static int perl_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
 {
         char message[160];
@@ -198,7 +200,7 @@ static void statuses_put(const struct word *w, const struct target *from, struct
 
 const struct value_type type_statuses = {"status codes", statuses_set, statuses_put, NULL};
 
-/* --- lists of texts, NULL-terminated; NULL: none --- */
+/* Lists of strings, which are NULL-terminated, or NULL if empty. */
 
 static void list_drop(const struct word *w, const struct target *of)
 {
@@ -210,7 +212,8 @@ static void list_drop(const struct word *w, const struct target *of)
         *list = NULL;
 }
 
-/* A field name is a token (RFC 9110 5.1); a value that could begin another line is none. */
+/* The field name must be a token (RFC 9110, section 5.1). The value must not contain control characters,
+ * which could start another header line. */
 static int header_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
 {
         size_t name = strcspn(text, ":");
@@ -249,8 +252,8 @@ static int answer_set(const struct word *w, const struct target *to, const char 
 
 const struct value_type type_answers = {"answers", answer_set, list_put, list_drop};
 
-/* RFC 1123 2.1, and '_', which some names have; the last part of a name is no number. A dot at the end says
- * that the name is whole. */
+/* Follows RFC 1123, section 2.1, but also allows '_', which some names contain. The last label must not be a
+ * number. A trailing dot marks a fully qualified name. */
 static bool is_host_name(const char *text)
 {
         size_t part = 0, n = strlen(text), whole = n > 1 && text[n - 1] == '.';
@@ -268,7 +271,7 @@ static bool is_host_name(const char *text)
         return part > 0 && strlen(text) <= 253 && last[strspn(last, "0123456789")] != '\0';
 }
 
-/* An address, or in the field beside it the name of a host. */
+/* Stores an IP address in the check's `ip`, or a host name in its `host`. */
 static int host_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
 {
         struct config_check *c = to->object;
@@ -311,7 +314,7 @@ static void host_drop(const struct word *w, const struct target *of)
 
 const struct value_type type_host = {"an IP address", host_set, host_put, host_drop};
 
-/* A monitor gets it as an argument: what looks like an option is none. */
+/* The host is passed to a command as an argument, so it must not look like an option. */
 static int hostname_set(const struct word *w, const struct target *to, const char *text, char *why,
                         size_t size)
 {
@@ -341,7 +344,7 @@ static int file_set(const struct word *w, const struct target *to, const char *t
 
 const struct value_type type_file = {"a path", file_set, string_put, string_drop};
 
-/* As of an address's device (value.c), which has no memory of its own. */
+/* Like type_device in value.c, but stores an allocated string. */
 static int interface_set(const struct word *w, const struct target *to, const char *text, char *why,
                          size_t size)
 {
@@ -354,7 +357,8 @@ static int interface_set(const struct word *w, const struct target *to, const ch
 
 const struct value_type type_interface = {"an interface name", interface_set, string_put, string_drop};
 
-/* Goes into a line of a protocol: what could begin another line is none. */
+/* The value is sent in a line-based protocol, so it must not contain control characters that could start
+ * another line. */
 static int line_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
 {
         for (const char *c = text; *c; c++)
@@ -367,7 +371,8 @@ static int line_set(const struct word *w, const struct target *to, const char *t
 
 const struct value_type type_line = {"a string", line_set, string_put, string_drop};
 
-/* Stands between <> and blanks in a request (RFC 3261 25.1). */
+/* In a request, the URI is delimited by spaces or by <>, so it must not contain them (RFC 3261, section
+ * 25.1). */
 static int sip_uri_set(const struct word *w, const struct target *to, const char *text, char *why,
                        size_t size)
 {
@@ -384,7 +389,7 @@ static int sip_uri_set(const struct word *w, const struct target *to, const char
 
 const struct value_type type_sip_uri = {"a SIP URI", sip_uri_set, string_put, string_drop};
 
-static const char byte_units[] = "KMGT"; /* each is 1024 of the one before */
+static const char byte_units[] = "KMGT"; /* Each unit is 1024 times the previous one. */
 
 static int bytes_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
 {
@@ -418,7 +423,7 @@ static void bytes_put(const struct word *w, const struct target *from, struct te
 
 const struct value_type type_bytes = {"a number of bytes", bytes_set, bytes_put};
 
-/* Said where there is one: it is for the checks of nodes alone. */
+/* The penalty is printed only if it is set, because it applies only to the checks of nodes. */
 static int penalty_set(const struct word *w, const struct target *to, const char *text, char *why,
                        size_t size)
 {

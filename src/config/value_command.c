@@ -1,3 +1,4 @@
+/* The value types for commands and for lists of NAME=VALUE pairs. */
 #include "config/command.h"
 #include "config/words.h"
 

@@ -1,4 +1,4 @@
-/* Values of the words that say where connections go. */
+/* The value type for the address and port of a director's fallback server. */
 #include "config/words.h"
 
 #include <errno.h>

@@ -1,4 +1,4 @@
-/* Values of the words that say by what nodes hear each other. */
+/* The value types for the settings of heartbeat links. */
 #include "config/characters.h"
 #include "config/words.h"
 
@@ -20,7 +20,7 @@ static bool is_baud(int baud)
         return false;
 }
 
-/* "DEVICE [BAUD] [NODE]" */
+/* Parses "DEVICE [BAUD] [NODE]". */
 static int serial_read(const char *text, struct config_serial *s, char *why, size_t size)
 {
         char copy[192], trap[TRAP_TEXT];
@@ -97,7 +97,7 @@ static void serials_put(const struct word *w, const struct target *from, struct 
 
 const struct value_type type_serials = {"serial lines", serials_set, serials_put};
 
-/* "ADDRESS/BITS": what all in the network listen to follows from it. */
+/* Parses "ADDRESS/BITS", the node's own address, from which the broadcast address is derived. */
 static int broadcasts_set(const struct word *w, const struct target *to, const char *text, char *why,
                           size_t size)
 {
@@ -138,7 +138,7 @@ static int hops_set(const struct word *w, const struct target *to, const char *t
         return type_int.set(w, to, text, why, size);
 }
 
-/* Means nothing where nothing is multicast, and is not written there. */
+/* Prints the TTL only if a node uses multicast, because it has no effect otherwise. */
 static void hops_put(const struct word *w, const struct target *from, struct texts *to)
 {
         for (size_t i = 0; i < from->config->node_count; i++)

@@ -1,3 +1,4 @@
+/* Helpers for the value types that store a list of strings. They are declared in words.h. */
 #include "config/value_list.h"
 
 #include <errno.h>

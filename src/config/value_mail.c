@@ -1,4 +1,4 @@
-/* Mail servers and addresses. */
+/* The value types for email addresses and mail servers. */
 #include "config/words.h"
 
 #include "config/characters.h"
@@ -10,7 +10,8 @@
 #include <stdio.h>
 #include <string.h>
 
-/* An address alone: what the mail server is given as it is. The quoted forms of RFC 5321 are nobody's. */
+/* Returns true for a plain address, which is passed to the mail server unchanged. The quoted forms of RFC
+ * 5321 are not supported, because they are not used in practice. */
 static bool is_bare(const char *text, size_t n)
 {
         const char *at = memchr(text, '@', n);
@@ -23,7 +24,8 @@ static bool is_bare(const char *text, size_t n)
                (!at || (at + 1 < text + n && !memchr(at + 1, '@', (size_t)(text + n - at - 1))));
 }
 
-/* The display name before `open`, the '<', is free text. Only invisible characters are errors there. */
+/* Looks for misleading characters. The display name before `open`, the '<', is free text, in which only
+ * invisible characters are errors. */
 static bool address_misleads(const char *text, const char *open, char trap[static TRAP_TEXT])
 {
         for (const char *c = text; open && c < open; c++)
@@ -32,7 +34,7 @@ static bool address_misleads(const char *text, const char *open, char trap[stati
         return text_misleads(open ? open : text, trap);
 }
 
-/* "ops@example.org", "root", "Night Shift <night@example.org>" */
+/* Validates an address such as "ops@example.org", "root" or "Night Shift <night@example.org>". */
 static int check_address(const char *text, const char *several_is, char *why, size_t size)
 {
         const char *open = strrchr(text, '<'), *end = text + strlen(text), *from = open ? open + 1 : text;

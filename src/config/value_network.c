@@ -1,4 +1,4 @@
-/* Lists of IP networks. A single address is a network of one host. */
+/* The value type for lists of IP networks. A single address is a network of one host. */
 #include "config/config.h"
 #include "config/value_list.h"
 

@@ -1,4 +1,5 @@
-/* Users and groups of this machine: "alice", "@ops", "1000", "@1000", "everybody". */
+/* The value type for lists of local users and groups, such as "alice", "@ops", "1000", "@1000" and
+ * "everybody". */
 #include "config/words.h"
 
 #include "base/text.h"
@@ -10,9 +11,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define ID_MAX 4294967294LL /* the one above means "none" to the kernel */
+#define ID_MAX 4294967294LL /* The kernel reserves the next value, (uid_t)-1, to mean "none". */
 
-/* From the files alone: a directory service that hangs must not keep havend from reading its own. */
+/* Returns the user's ID, or -1. Reads only /etc/passwd, so that a hung directory service cannot keep havend
+ * from loading its configuration. */
 static int64_t user_id(const char *name)
 {
         FILE *file = fopen("/etc/passwd", "re");

@@ -1,3 +1,5 @@
+/* The value types for lists of nodes and groups, and for other settings of groups, resources, fence devices
+ * and the arbiter. */
 #include "config/words.h"
 
 #include "base/text.h"
@@ -25,7 +27,8 @@ static int nodes_set(const struct word *w, const struct target *to, const char *
         if (i < 0) {
                 for (size_t n = 0; n < to->config->node_count; n++)
                         known[n] = to->config->node[n].name;
-                int host = config_find_host(to->config, text); /* with or without its domain */
+                /* The name may differ only in its domain or case. */
+                int host = config_find_host(to->config, text);
                 const char *meant = host >= 0 ? known[host] : nearest(text, known, to->config->node_count);
                 snprintf(why, size, "is not a node of this cluster%s%s%s", meant ? "; did you mean " : "",
                          meant ? meant : "", meant ? "?" : "; add a node section for it");
@@ -58,7 +61,7 @@ static int preferences_set(const struct word *w, const struct target *to, const 
         long n = strtol(text, &end, 10);
 
         if (!isdigit((unsigned char)text[0]) || *end || n < w->least || n > w->most) {
-                *count = 0; /* that they are too few now is no news */
+                *count = 0; /* Avoid a second error about too few values. */
                 snprintf(why, size, "is not a whole number from %lld to %lld", (long long)w->least,
                          (long long)w->most);
                 return -EINVAL;
@@ -82,7 +85,8 @@ static void preferences_put(const struct word *w, const struct target *from, str
 
 const struct value_type type_preferences = {"numbers", preferences_set, preferences_put};
 
-/* Whether there are such groups is not known before all are read: judge_company.c asks. */
+/* Stores the name of another group. judge_company.c verifies that the group exists, once all groups have been
+ * read. */
 static int groups_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
 {
         const struct config_group *g = to->object;
@@ -117,7 +121,7 @@ static int lag_set(const struct word *w, const struct target *to, const char *te
         return type_span.set(w, to, text, why, size);
 }
 
-/* It means nothing where nothing is read. */
+/* Prints `lag` only if the group has `reads`, because it has no effect otherwise. */
 static void lag_put(const struct word *w, const struct target *from, struct texts *to)
 {
         const struct config_group *g = from->object;
@@ -128,7 +132,7 @@ static void lag_put(const struct word *w, const struct target *from, struct text
 
 const struct value_type type_lag = {"a duration", lag_set, lag_put};
 
-/* A span of words such as "after 60s": what follows `text`, blanks skipped. */
+/* Returns `text` without its leading spaces and tabs. */
 static const char *skip_blanks(const char *text)
 {
         return text + strspn(text, " \t");
@@ -239,7 +243,7 @@ static void signal_put(const struct word *w, const struct target *from, struct t
 
 const struct value_type type_signal = {"a signal", signal_set, signal_put};
 
-/* Agents lie in /usr/sbin; where else, it says. */
+/* Accepts the name of an agent in /usr/sbin, an absolute path, or a STONITH plugin. */
 static int agent_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
 {
         const char *plugin = fence_agent_plugin(text);

@@ -1,4 +1,4 @@
-/* Values of watches and alerts. */
+/* The value types for the settings of watches and alerts. */
 #include "config/words.h"
 
 #include "base/text.h"
@@ -11,7 +11,8 @@
 
 #define OTHER(type, w, to) ((type *)(void *)((char *)(to)->object + (w)->count_offset))
 
-/* What can stand in a url, in an argument of a program, and behind '@' in the name of what is watched. */
+/* Accepts only hosts that are safe in a URL, in a program's argument, and after the '@' in
+ * WATCH:SERVICE@HOST. */
 static int hosts_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
 {
         size_t n = 0;
@@ -64,7 +65,8 @@ static int names_set(const struct word *w, const struct target *to, const char *
 
 const struct value_type type_names = {"names", names_set, list_put};
 
-/* Whether there is such a thing is not known before all is read: judge_watch.c asks. */
+/* Stores a reference to a monitored service. judge_watch.c verifies that the service exists, once all watches
+ * have been read. */
 static int watched_set(const struct word *w, const struct target *to, const char *text, char *why,
                        size_t size)
 {
@@ -105,7 +107,7 @@ static void periods_put(const struct word *w, const struct target *from, struct 
 
 const struct value_type type_periods = {"time periods", periods_set, periods_put};
 
-/* Whether there is such a group, judge_watch.c asks. */
+/* Parses "leader" or "group NAME". judge_watch.c verifies that the group exists. */
 static int where_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
 {
         struct config_watch *watch = to->object;
@@ -144,7 +146,7 @@ static void put_span(const char *before, span s, struct texts *to)
         texts_free(&t);
 }
 
-/* "6 in 10m". 0, or -EINVAL when it is none; the number is the caller's to judge. */
+/* Parses a rate such as "6 in 10m". Returns 0 or -EINVAL. The caller checks the range of the number. */
 static int rate_read(const char *text, long *ret_n, span *ret_window)
 {
         char *end;
@@ -214,7 +216,7 @@ static void after_put(const struct word *w, const struct target *from, struct te
 
 const struct value_type type_after = {"a number or a duration", after_set, after_put};
 
-/* The number at `offset`, the span at `count_offset`. */
+/* Stores the number at `offset` and the duration at `count_offset`. */
 static int rate_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
 {
         long n;

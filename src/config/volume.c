@@ -1,4 +1,5 @@
-/* volume.c - by itself, for haven-mount asks it, too, and has no need of the rest. */
+/* Recognizes the device names of LVM volumes. This is a separate file so that haven-mount can link it without
+ * the rest of src/config. */
 #include "config/config.h"
 
 #include <string.h>
@@ -15,7 +16,7 @@ size_t config_volume_group(const char *device)
                 const char *slash = strchr(name, '/');
                 return slash && slash[1] && !strchr(slash + 1, '/') ? (size_t)(slash + 1 - device) : 0;
         }
-        /* GROUP-NAME, where a '-' that is in one of the two stands twice */
+        /* The format is GROUP-NAME, and a '-' within either part is doubled. */
         for (name += 7; *name; name++)
                 if (name[0] == '-' && name[1] != '-')
                         return name[1] ? (size_t)(name + 1 - device) : 0;

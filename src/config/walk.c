@@ -1,3 +1,4 @@
+/* Splits canonical configuration text into lines, and tracks the enclosing sections. */
 #include "config/walk.h"
 
 #include "config/scan.h"
@@ -5,7 +6,7 @@
 #include <assert.h>
 #include <string.h>
 
-/* The sections that a line stands in; "check http" is section and kind. */
+/* The stack of enclosing sections. For "check http", the name is "check" and the kind is "http". */
 struct sections {
         int depth;
         char name[SCAN_DEPTH_MAX + 1][NAME_SIZE], kind[SCAN_DEPTH_MAX + 1][NAME_SIZE];
@@ -18,7 +19,7 @@ static void enter(struct sections *s, const char *line)
         s->depth++;
         assert(s->depth <= SCAN_DEPTH_MAX);
         s->kind[s->depth][0] = '\0';
-        /* of the line alone: sscanf() looks for the end of all that it is given, and that is long */
+        /* Copy the line first, because sscanf() takes the length of its whole input, which is long. */
         snprintf(head, sizeof(head), "%.*s", (int)strcspn(line, "{\n"), line);
         sscanf(head, "%31s %31[^ ]", word, s->kind[s->depth]);
         strcpy(s->name[s->depth], section_inside(s->name[s->depth - 1], word));

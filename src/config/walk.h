@@ -1,17 +1,19 @@
-/* walk.h - the canonical text of a configuration, line by line, each setting with its row in the table. */
+/* Iterates over the lines of a configuration's canonical text, and finds the table row of each setting. Used
+ * for digests and for masking secrets. */
 #pragma once
 
 #include "config/words.h"
 
-/* A line without its end. */
+/* One line, without its newline. */
 struct walk_line {
         const char *text;
         size_t length;
-        const struct word *word; /* NULL: no setting, but the beginning or end of a section */
-        const char *value;       /* of a setting, up to the line's end */
+        const struct word *word; /* NULL if the line is not a setting in the table. */
+        const char *value;       /* A setting's value, up to the end of the line; NULL for other lines. */
 };
 
 typedef void walk_fn(void *user, const struct walk_line *line);
 
-/* `text`: as config_print() writes it, the whole or a section of it. */
+/* Calls `on_line` for each line of `text`, which must be output of config_print() or one section of such
+ * output. */
 void walk(const char *text, walk_fn *on_line, void *user);

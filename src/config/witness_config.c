@@ -1,3 +1,5 @@
+/* Builds a witness configuration from the syntax tree. The file has the syntax of haven.conf, but does not
+ * use the settings table. */
 #include "config/witness_config.h"
 
 #include "base/text.h"
@@ -47,7 +49,7 @@ static void take_addresses(struct tree *t, const struct entry *e, struct witness
         }
 }
 
-/* The path of its key file, or NULL. */
+/* Returns the path of the cluster's key file, or NULL. */
 static const char *find_key(struct tree *t, const struct entry *cluster)
 {
         const struct entry *key = NULL;

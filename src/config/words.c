@@ -1,3 +1,5 @@
+/* The main table of configuration settings, and the functions that look up rows in it, in words_group.c and
+ * in words_check.c. */
 #include "config/words.h"
 
 #include "base/text.h"
@@ -13,7 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define ROWS_MAX 64 /* sorts of sections, of which there are some forty */
+#define ROWS_MAX 64 /* Cache size; there are about forty types of section. */
 
 #define MS     1000LL
 #define SECOND 1000000LL
@@ -60,7 +62,7 @@ static const char *const profiles[] = {"default", "fast", "wan", "auto", NULL};
 #define VIRTUAL(field)  offsetof(struct config_virtual, field)
 #define WEB(field)      offsetof(struct config_web, field)
 
-/* The order is that of printing. A default in angle brackets is computed in build.c. */
+/* Settings are printed in this order. A default in angle brackets is computed in build.c. */
 static const struct word words[] = {
         {"cluster", "key", &type_path, .offset = CONFIG(key_path), .most = 256, .fallback = "/etc/haven/key",
          .help = "path of the cluster key file"},
@@ -589,8 +591,8 @@ const struct word *word_at(size_t i)
         return i < check_words_count ? &check_words[i] : NULL;
 }
 
-/* The rows of one section, looked for once: a large file has thousands of sections, and few sorts of them. No
- * name in the table is as long as what is cut off here. */
+/* The cached rows of one type of section. A large file has thousands of sections, but few types. Truncating
+ * `section` and `kind` is harmless, because all names in the table are shorter. */
 struct rows {
         bool known;
         char section[NAME_SIZE], kind[NAME_SIZE];
@@ -620,9 +622,10 @@ static void find_rows(struct rows *r, const char *section, const char *kind)
 
 static const struct rows *rows_of(const char *section, const char *kind)
 {
-        /* of each thread: one may read a file while another compares what it has */
+        /* The cache is per thread, because one thread may read a file while another compares
+         * configurations. */
         static _Thread_local struct rows known[ROWS_MAX];
-        static _Thread_local size_t last, next; /* found last; given up next, when there are too many */
+        static _Thread_local size_t last, next; /* The last hit, and the next entry to evict. */
 
         if (are_of(&known[last], section, kind))
                 return &known[last];
@@ -642,7 +645,7 @@ const struct word *word_next(const char *section, const char *kind, size_t *i)
         return r->row[*i] ? r->row[(*i)++] : NULL;
 }
 
-/* Whether the row is of this section or one of its kinds, not of a section inside it. */
+/* Returns true if the row belongs to `section` or one of its types, as opposed to a nested section. */
 static bool is_among(const char *row, const char *section)
 {
         size_t n = strlen(section);

@@ -1,65 +1,69 @@
-/* words.h - every word of the configuration, one row each: what it takes, its limits, default and help.
+/* The table of all configuration settings ("words"). Each row has a setting's type, limits, default and help
+ * text.
  *
- * The rows drive reading (how values are checked and stored), printing, comparing, and a test holds them
- * against haven.conf(5).
+ * The rows drive parsing, validation, printing and comparison. A test checks them against haven.conf(5).
  *
- * Nodes of different releases compare digests of their files. So what the first release (0.1.0) did not know
- * must not count where nobody asks for it: a new row has `.at_first = ""`, and `fallback` as it is printed. A
- * row whose default has changed has there what the first release printed for its own. */
+ * Nodes that run different releases compare digests of their configurations. A setting that the first release
+ * (0.1.0) did not have must therefore not affect the digest while it has its default value. To achieve this,
+ * give a new row `.at_first = ""`, and write its `fallback` exactly as the value is printed. If the default
+ * of an existing row changes, set `at_first` to the default as the first release printed it. */
 #pragma once
 
 #include "config/tree.h"
 
-#define WORDS_MAX 96 /* in one section; "check" has those of all kinds */
+#define WORDS_MAX 96 /* Settings per section. "check" counts the settings of all check types. */
 
 struct word;
 
-/* What a value is being put into, and what it may refer to. */
+/* The object that a value is stored in, and the configuration that the value may refer to. */
 struct target {
-        void *object; /* the struct that the section fills */
+        void *object; /* The struct that the section fills. */
         const struct config *config;
 };
 
-/* Values as text, in order. */
+/* A list of values as strings. */
 struct texts {
         size_t count;
         char **text;
 };
 
-/* How values of one type are read and written. */
+/* The functions that parse and print the values of one type. */
 struct value_type {
-        const char *name; /* for people: "a time" */
-        /* Stores one value. 0, or -EINVAL with what would be right in `why`. */
+        const char *name; /* Description for error messages, such as "a time". */
+        /* Parses and stores one value. Returns 0, or -EINVAL with the reason and the remedy in `why`. */
         int (*set)(const struct word *w, const struct target *to, const char *text, char *why, size_t size);
-        /* Writes what is stored. NULL: the word has no place of its own (it only sets others). */
+        /* Appends the stored values to `to`. NULL if the setting has no field of its own and only sets
+         * others. */
         void (*put)(const struct word *w, const struct target *from, struct texts *to);
-        /* Frees what is stored and leaves nothing. NULL: it is stored in the struct itself. */
+        /* Frees and clears the stored value. May be NULL if the value is stored in the struct itself. */
         void (*drop)(const struct word *w, const struct target *of);
 };
 
 struct word {
-        const char *section; /* "group"; "check tcp" for a word of one kind only */
+        const char *section; /* For example "group", or "check tcp" for a setting of one type only. */
         const char *name;
         const struct value_type *type;
         bool list;
-        bool repeatable; /* a list whose values may also be given on several lines */
+        bool repeatable; /* A list whose values may also be given on several lines. */
         bool required;
-        bool is_host;               /* in a watch the host stands here */
-        size_t offset;              /* of the field in the section's struct */
-        size_t count_offset;        /* of the number of a list's values */
-        int64_t least, most;        /* microseconds, number, or size of a text with its end */
-        const char *const *choices; /* in the order of the enum, NULL-terminated */
-        const char *fallback;       /* the default as it would be written; NULL: nothing */
-        const char *at_first;       /* see above; NULL: as today */
+        bool is_host;               /* In a watch or pool, defaults to the host being checked. */
+        size_t offset;              /* Offset of the field in the section's struct. */
+        size_t count_offset;        /* Offset of the number of values in a list. */
+        int64_t least, most;        /* Limits: microseconds, a number, or a string size including the NUL. */
+        const char *const *choices; /* In the order of the enum; NULL-terminated. */
+        /* The default in file syntax, or NULL. Text in <> describes a computed default. */
+        const char *fallback;
+        const char *at_first; /* See the top of this file; NULL if unchanged since the first release. */
         const char *help;
 };
 
-/* The i-th of all words, in the order of printing; NULL past the end. */
+/* Returns the i-th of all rows in printing order, or NULL past the end. */
 const struct word *word_at(size_t i);
-/* The rows for this section, as by word_is_of(), one after the other, from `*i` = 0 on; NULL ends them. */
+/* Iterates over the rows that word_is_of() matches for this section. Start with `*i` = 0. Returns NULL at the
+ * end. */
 const struct word *word_next(const char *section, const char *kind, size_t *i);
 
-/* Those of checks, which the checker links without the rest. */
+/* The settings of checks are a separate table, which haven-checker links without the others. */
 extern const struct word check_words[];
 extern const size_t check_words_count;
 extern const struct word group_words[];
@@ -77,33 +81,38 @@ extern const char *const failure_actions[];
 extern const char *const scheduler_flags[];
 extern const char *const mail_tls[];
 
-/* The distinct words of all kinds of `section`, and the sections in it ("root" holds the outermost). */
+/* Stores the distinct setting names of all types of `section` in `found`, and returns their number. */
 size_t words_of(const char *section, const char *found[static WORDS_MAX]);
+/* Stores the keywords of the sections allowed inside `section`, and returns their number. "root" is the top
+ * level. */
 size_t sections_of(const char *section, const char *found[static WORDS_MAX]);
-/* What the section `word` is called in this table when it stands in `parent`: a service of a watch is another
- * thing than a service of a group. */
+/* Returns the table's name for the section `word` inside `parent`. For example, a service in a watch differs
+ * from a service in a group. */
 const char *section_inside(const char *parent, const char *word);
-/* There is one at most, so it has no name. */
+/* Returns false for a section that has no name because it can occur only once. */
 bool section_has_title(const char *section);
-/* Whether the row is for this section: exactly ("group"), or for all its kinds. */
+/* Returns true if the row applies to `section`, either to all of its types or to the type `kind`, which may
+ * be NULL. */
 bool word_is_of(const struct word *w, const char *section, const char *kind);
-/* The nearest of `known` when `text` is likely a slip of it, else NULL. */
+/* Returns the closest entry of `known` if `text` is probably a misspelling of it, otherwise NULL. */
 const char *nearest(const char *text, const char *const *known, size_t count);
 
 void texts_add(struct texts *t, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void texts_free(struct texts *t);
-/* The value as it stands in a file, "{a, b}" for lists. The caller frees it. NULL if it has none. */
+/* Returns the value in file syntax, such as "{a, b}" for a list, or NULL if there is none. The caller frees
+ * the string. */
 char *word_text(const struct word *w, const struct target *from);
-/* Writes `text`, in quotes where the scanner would not take it as one word. */
+/* Writes `text`, in quotes if the scanner would not read it as a single token. */
 void quoted_print(const char *text, FILE *to);
 
-/* Lists of texts, NULL-terminated; NULL: none. Each adds a copy: 0, or -EINVAL with the reason in `why`, for there are
- * `most` already, or it is there and may stand there once. */
+/* Append a copy of `text` to a NULL-terminated list of strings, which is NULL while empty. Both functions
+ * return 0, or -EINVAL with the reason in `why` if the list already has `most` entries. list_add_once() also
+ * rejects a duplicate. */
 int list_add(char ***list, const char *text, size_t most, char *why, size_t size);
 int list_add_once(char ***list, const char *text, size_t most, char *why, size_t size);
 void list_put(const struct word *w, const struct target *from, struct texts *to);
 
-/* The field of a word in an object. */
+/* A pointer to the field of setting `w` in the target object. */
 #define FIELD(type, w, to) ((type *)((char *)(to)->object + (w)->offset))
 
 extern const struct value_type type_string, type_url, type_own_url, type_pattern, type_statuses, type_headers,

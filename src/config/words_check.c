@@ -1,5 +1,5 @@
-/* words_check.c - the words of checks, one table for the configuration and for what travels to the checker.
- */
+/* The settings of health checks. The table drives both the configuration parser and the encoding of checks
+ * for haven-checker. See words.h for the columns. */
 #include "config/words.h"
 
 #include "base/text.h"
@@ -23,7 +23,7 @@ static const char *const sql_tls[] = {"none", "starttls", NULL};
 
 #define CHECK(field) offsetof(struct config_check, field)
 
-/* The order is that of printing. */
+/* Settings are printed in this order. */
 const struct word check_words[] = {
         {"check", "name", &type_name, .offset = CHECK(name), .most = NAME_SIZE, .fallback = "<its type>",
          .help = "name of the check, unique within its section"},

@@ -1,4 +1,4 @@
-/* The settings of a group section. See words.h for the columns. */
+/* The rows of the settings table for a group section. See words.h for the columns. */
 #include "config/attributes.h"
 #include "config/words.h"
 

@@ -1,4 +1,4 @@
-/* words_server.h - the rows that several sections of a director share in the table of words.c. */
+/* Macros for the rows that several sections of a director share. Included only by the table in words.c. */
 #pragma once
 
 #define SERVER_WORDS(section)                                                                                \
