@@ -1,4 +1,5 @@
-/* Who may look, who may order, and what they are called in the events. */
+/* Access control for the sockets of haven-core: decides which users may read the status, give commands or
+ * take locks, and records each command with the user's name in the event log. */
 #include "core/core.h"
 
 #include "base/text.h"
@@ -10,7 +11,8 @@
 
 #define NAMES_MAX 256
 
-/* Users of this machine as havend started: later, nothing reads a disk. */
+/* The users in /etc/passwd when haven-core started. The names are cached so that the event loop never has to
+ * read the disk for them. */
 struct names {
         size_t count;
         struct {
@@ -51,7 +53,8 @@ enum api_right core_access(void *user, const struct peer *p)
         const struct core *core = user;
         const struct config *c = core->config;
 
-        /* the group is that of the socket, which only they could open when there were no operators */
+        /* Group root owns the control socket. Its members may give commands when no operators are configured,
+         * so they keep that right when operators are configured. */
         if (p->uid == 0 || peer_in_group(p, 0) || is_among(c->operators, c->operator_count, p))
                 return API_MAY_ORDER;
         if (core_web_is(core, p->pid))
@@ -82,10 +85,10 @@ void core_access_tell(struct core *core, const struct request *r, const struct p
         char what[REQUEST_TEXT], name[32], login[32], text[REQUEST_TEXT + 80];
         bool behind = by->login != (uid_t)-1 && by->login != by->uid;
 
-        if (r->kind == REQUEST_ADMIN) /* it changes nothing by itself, and is repeated often */
+        if (r->kind == REQUEST_ADMIN) /* These requests change nothing by themselves and are frequent. */
                 return;
         request_describe(r, what, sizeof(what));
-        if (core_web_is(core, by->pid)) /* who is logged in there says it in the request */
+        if (core_web_is(core, by->pid)) /* haven-web sends the name of the logged-in user in the request. */
                 snprintf(name, sizeof(name), "%.24s (web)", r->who);
         else
                 name_user(core, by->uid, name, sizeof(name));

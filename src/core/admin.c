@@ -1,3 +1,5 @@
+/* Listens on the TCP port of `haven apply` on request, and starts haven-admin to serve connections and to
+ * distribute configuration versions. */
 #include "core/admin.h"
 
 #include "base/duration.h"
@@ -16,28 +18,28 @@
 #define RETRY_FIRST  span_s(2)
 #define RETRY_LAST   span_s(60)
 #define SESSIONS_MAX (NODES_MAX + 8)
-#define ASK_TIMES    3 /* because a heartbeat can be lost */
+#define ASK_TIMES    3 /* The request for the port is repeated, because a heartbeat can be lost. */
 
 struct listener {
         uv_poll_t poll;
         int fd;
-        bool open; /* until the handle is closed */
+        bool open; /* true until libuv has closed the handle */
 };
 
 static struct {
-        struct core *core; /* NULL: closed */
+        struct core *core; /* NULL while the module is closed */
         struct listener listener[LINKS_MAX];
         instant open_until;
-        int listen_error; /* the latest that was logged */
+        int listen_error; /* last errno that was logged */
         uint8_t asks[NODES_MAX];
         struct child *session[SESSIONS_MAX];
 
         bool has_version;
         bool sync_wanted;
-        struct child *sync; /* NULL: not running */
+        struct child *sync; /* running `haven-admin sync`, or NULL */
         instant sync_at;
         span retry;
-        uint32_t online; /* bit i: node i, at the last look */
+        uint32_t online; /* bit i: node i was online at the last core_admin_look() */
 } admin;
 
 static int start(const char *mode, int input, child_exit_fn *on_exit, void *user, struct child **ret_child)
@@ -62,7 +64,7 @@ static int start(const char *mode, int input, child_exit_fn *on_exit, void *user
                            ret_child);
 }
 
-/* --- the port --- */
+/* --- The TCP port --- */
 
 static bool is_node_address(const struct config *c, const struct ip *ip)
 {
@@ -90,7 +92,7 @@ static void on_connection(uv_poll_t *poll, int status, int events)
 
         if (fd == -1) {
                 if (errno == EMFILE || errno == ENFILE || errno == ENOMEM || errno == ENOBUFS)
-                        uv_poll_stop(poll); /* until the next request for the port */
+                        uv_poll_stop(poll); /* The next request for the port resumes polling. */
                 return;
         }
         ip_from_sockaddr((struct sockaddr *)&from, &ip);
@@ -126,7 +128,8 @@ static int listen_on(struct listener *l, const struct ip *ip, uint16_t port)
         return 0;
 }
 
-/* A node can use one address for several kinds of heartbeats. */
+/* Returns false if an earlier link has the same address. A node can use one address for several types of
+ * heartbeat link. */
 static bool is_first_use(const struct core *core, int link, const struct ip *ip)
 {
         for (int i = 0; i < link; i++)
@@ -179,7 +182,7 @@ static void close_port(void)
                         uv_close((uv_handle_t *)&l->poll, on_closed);
 }
 
-/* --- haven-admin sync --- */
+/* --- Running haven-admin sync --- */
 
 static void retry_later(void)
 {
@@ -233,9 +236,10 @@ void core_admin_look(struct core *core)
         run_sync();
 }
 
-/* --- requests --- */
+/* --- Control socket requests --- */
 
-/* Appends the resources of `a` that `b` lacks or has with other settings, unless `names` has them already. */
+/* Appends to `names` the resources of `a` that `b` lacks or has with different settings. Skips names that are
+ * already in the array. */
 static void add_differing(const struct config_group *a, const struct config_group *b, json_t *names)
 {
         for (size_t i = 0; i < a->resource_count; i++) {
@@ -328,7 +332,8 @@ void core_admin_open(struct core *core)
                 want_sync();
 }
 
-/* A session continues, because the reload that it requested can be the reason why this process exits. */
+/* Running sessions are not killed, because a reload that one of them requested can be the reason why this
+ * process exits. */
 void core_admin_close(void)
 {
         close_port();

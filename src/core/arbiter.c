@@ -1,5 +1,6 @@
-/* The arbiter as the core asks it. The weak ones are here: may this node stand in for the silent?
- * (rules.md rules 20 and 25) The strong ones have files of their own. */
+/* Passes the state machine's requests to the configured arbiter (quorum tiebreaker). This file also
+ * implements the weak arbiters `ping` and `none`, which decide whether this node may continue without the
+ * nodes that it cannot reach (docs/rules.md, rules 20 and 25). Each strong arbiter has its own file. */
 #include "base/duration.h"
 #include "core/arbiter_diagnosis.h"
 
@@ -16,7 +17,7 @@ void core_arbiter_said(struct core *core, const char *format, ...)
         va_end(args);
 }
 
-/* Continues the sentence "HOST responds in TIME". */
+/* The result continues the sentence "HOST responds in TIME". */
 const char *core_arbiter_result(enum arbiter_ask ask, bool yes, bool lost, bool older)
 {
         if (older)
@@ -37,8 +38,8 @@ static void answer(struct core *core, bool yes, instant asked, const char *text)
                                  .kind = CLUSTER_EV_ARBITER, .yes = yes, .asked = asked, .text = text});
 }
 
-/* A node none of whose interfaces has carrier hears nobody because it is cut off itself: no proof against
- * others. */
+/* Returns whether none of this node's interfaces has a carrier. Such a node misses heartbeats because it is
+ * isolated itself, so it must not conclude that the other nodes have failed. */
 static bool cut_off(const struct core *core)
 {
         const struct config_node *n = &core->config->node[core->self];
@@ -57,7 +58,7 @@ static bool cut_off(const struct core *core)
                         if (address_carrier(a))
                                 return false;
                 }
-        return known; /* with neither, nothing of the sort is known */
+        return known; /* Without node addresses or virtual IPs, there is no interface to test. */
 }
 
 static void on_ping(void *user, const struct ping_answer *a)

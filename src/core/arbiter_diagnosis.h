@@ -1,4 +1,5 @@
-/* arbiter_diagnosis.h - why this node could not obtain the vote of the witness, etcd or the arbiter disk. */
+/* Explains why this node cannot obtain the vote of the arbiter. Each arbiter implements its own function, and
+ * problems_arbiter.c turns the result into a problem. */
 #pragma once
 
 #include "core/core.h"
@@ -15,18 +16,19 @@ enum arbiter_fault {
 struct arbiter_diagnosis {
         enum arbiter_fault fault;
         char cause[PROBLEM_TEXT_SIZE];
-        const char *remedy; /* NULL: the general remedy for the fault */
+        const char *remedy; /* NULL: use the general remedy for the fault */
 };
 
-/* `responds`: the cluster state machine has recently accepted a response. The functions leave a zeroed *ret unchanged
- * if they know of no fault. */
+/* Each of these functions describes the fault of one arbiter in *ret, which the caller must have zeroed. *ret
+ * stays unchanged if no fault is known. `responds` means that the cluster state machine has recently accepted
+ * a response from the arbiter. */
 void core_arbiter_witness_diagnose(const struct core *core, bool responds, struct arbiter_diagnosis *ret);
 void core_arbiter_etcd_diagnose(const struct core *core, bool responds, struct arbiter_diagnosis *ret);
 void core_arbiter_disk_diagnose(const struct core *core, struct arbiter_diagnosis *ret);
 
-/* How long an arbitration waits for a ping target. */
+/* Returns how long `arbiter ping` waits for a reply from a ping target. */
 span core_arbiter_ping_timeout(const struct core *core);
-/* Starts the probes of the ping targets that are due, and raises a problem for each target that fails. If all targets
- * fail, it fills in *ret instead. */
+/* Starts the probes of the ping targets that are due, and raises a problem for each target that fails. If all
+ * targets fail, fills in *ret instead. */
 void core_arbiter_ping_diagnose(struct core *core, const struct problem_sink *to,
                                 struct arbiter_diagnosis *ret);

@@ -1,4 +1,5 @@
-/* The disk arbiter in the core: its questions and answers, and its mail as a link of the heartbeat. */
+/* Connects haven-core to the disk arbiter (src/disk). Passes the state machine's requests to the disk and the
+ * replies back, and uses the disk's message slots as an additional heartbeat link. */
 #include "core/arbiter_diagnosis.h"
 
 #include "base/log.h"
@@ -69,8 +70,9 @@ void core_arbiter_disk_keys(struct core *core, const struct keyring *keys)
         sodium_memzero(&derived, sizeof(derived));
 }
 
-/* Until the cluster's document has given us our number, a slot of that number may be another node's. Who
- * founds a cluster with others is numbered by the file that all of them have. */
+/* Until the replicated state has assigned this node its index, the disk slot with that index might belong to
+ * another node. The nodes of a new cluster are an exception: they take their indices from the configuration
+ * file, which all of them share. */
 bool core_numbered(const struct core *core)
 {
         const struct document *d = cluster_document(core->brain);
@@ -127,7 +129,7 @@ void core_arbiter_disk_ask(struct core *core, const struct arbiter_question *q)
                                                    .asked = instant_now(),
                                                    .text = disk_describe(core->disk, text, sizeof(text))});
         }
-        disk_set_interval(core->disk, core->config->heartbeat); /* a reload may have changed it */
+        disk_set_interval(core->disk, core->config->heartbeat); /* A reload may have changed the interval. */
         disk_ask(core->disk, q);
 }
 

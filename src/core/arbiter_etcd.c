@@ -1,5 +1,8 @@
-/* The etcd arbiter in the core: src/cluster/register.c judges, haven-etcd carries. One exchange at a time; a
- * newer question waits for the end of the one under way and replaces any that waits. */
+/* Connects haven-core to the etcd arbiter. src/cluster/register.c decides each request from the value of the
+ * etcd key, and the helper process haven-etcd communicates with etcd.
+ *
+ * Only one exchange with etcd runs at a time. A new request waits until the running exchange has ended, and
+ * replaces any request that is already waiting. */
 #include "core/arbiter_diagnosis.h"
 
 #include "base/duration.h"
@@ -19,12 +22,18 @@
 #include <unistd.h>
 
 #define RESTART_AFTER span_s(1)
-#define TRIES_MAX     4 /* somebody else swapped first, so often */
-/* Renewals that are written before ours go on without: a minute as a rule, in which a node that is only
- * restarted, of whatever release, finds the key as ever. */
+/* Maximum number of compare-and-swap attempts for one request. An attempt fails if another node has changed
+ * the key first. */
+#define TRIES_MAX 4
+/* Number of consecutive renewals that are written to etcd before this node switches to renewing by reading
+ * (cluster/register.h). This normally takes a minute. A node that is merely restarted within that time finds
+ * the usual key, whichever release it runs. */
 #define QUIET_AFTER 600
-#define TRY_S       3 /* for one answer; each of its two questions has a half */
-/* In normal operation no votes are written, so a test transaction shows whether one could be. */
+/* Timeout in seconds of core_arbiter_etcd_votes(). haven-etcd makes two requests, and each gets half of this
+ * time. */
+#define TRY_S 3
+/* No votes are written in normal operation, so a periodic test transaction checks that etcd would accept a
+ * write. */
 #define WRITE_TEST_INTERVAL span_s(20)
 #define WRITE_TEST_RETRY    span_s(3)
 
@@ -37,9 +46,9 @@ struct etcd_question {
 struct etcd_way {
         struct core *core;
         char program[PATH_SIZE], key[192];
-        struct child *child; /* NULL: none runs */
+        struct child *child; /* haven-etcd, or NULL if it is not running */
         instant started;
-        struct child_talk talk; /* with it */
+        struct child_talk talk; /* socket to haven-etcd */
         struct register_arbiter judge;
         bool busy, waits;
         int tries;
@@ -48,15 +57,17 @@ struct etcd_way {
         struct etcd_request request;
         struct etcd_reply reply;
         struct witness_answer answer;
-        uint32_t told[8]; /* what was logged since it last answered well, by text_id(): two may take turns */
+        /* The text_id() of each error that was logged since the last successful reply. Several are kept,
+         * because errors can alternate. */
+        uint32_t told[8];
         size_t next_told;
-        enum arbiter_fault fault; /* of the latest request */
+        enum arbiter_fault fault; /* result of the latest request */
         char fault_text[ETCD_TEXT];
-        char write_error[ETCD_TEXT]; /* of the latest write or test; "" if it succeeded */
+        char write_error[ETCD_TEXT]; /* error of the latest write or test; "" after a success */
         instant write_test_due;
 };
 
-/* --- the process --- */
+/* --- The helper process --- */
 
 static void forget(struct etcd_way *w)
 {
@@ -124,9 +135,9 @@ static int start(struct etcd_way *w)
         return error;
 }
 
-/* --- asking --- */
+/* --- Sending requests --- */
 
-/* Once for each text. */
+/* Logs an error, unless the same message has been logged since the last successful reply. */
 static void log_trouble(struct etcd_way *w, const char *why)
 {
         uint32_t id = text_id(why);
@@ -188,11 +199,11 @@ void core_arbiter_etcd_ask(struct core *core, const struct arbiter_question *q)
                 begin(w);
 }
 
-/* --- its answers --- */
+/* --- Handling replies --- */
 
 static void tell_brain(struct etcd_way *w)
 {
-        static struct document document; /* large; the core has one thread */
+        static struct document document; /* Static because it is large; only the event loop uses it. */
         struct arbiter_answer told = witness_answer_for(&w->answer, &document);
 
         core_event(w->core, &(struct cluster_event){.kind = CLUSTER_EV_ARBITER,
@@ -214,7 +225,8 @@ static void tell(struct etcd_way *w)
         tell_brain(w);
 }
 
-/* A store that is full ends no lease: the survivor's is renewed by reading. */
+/* Reports a renewal that succeeded although etcd refused the write. A full etcd must not end the lease of the
+ * surviving node, so the lease is renewed on the basis of the read alone. */
 static void tell_unwritten(struct etcd_way *w)
 {
         log_trouble(w, w->reply.text);
@@ -234,20 +246,21 @@ static void judge(struct etcd_way *w)
                 return;
         }
         if (w->tries++ == TRIES_MAX)
-                return; /* asked anew within a heartbeat */
+                return; /* The state machine repeats the request within one heartbeat interval. */
         w->request.n = (uint32_t)n;
         w->request.revision = w->judge.revision;
         send_request(w, verdict == REGISTER_SWAP_QUIET ? ETCD_SWAP_QUIET : ETCD_SWAP);
 }
 
-/* `error` is "" after a success. */
+/* Records the result of a write, and schedules the next write test. `error` is "" after a success. */
 static void record_write(struct etcd_way *w, const char *error)
 {
         text_copy(w->write_error, sizeof(w->write_error), error);
         w->write_test_due = instant_add(instant_now(), error[0] ? WRITE_TEST_RETRY : WRITE_TEST_INTERVAL);
 }
 
-/* The test follows a successful routine read, so it does not start while this node needs the vote. */
+/* Starts the write test only after a successful routine read, so that it never starts while this node needs
+ * the arbiter's vote. */
 static void test_write_if_due(struct etcd_way *w)
 {
         if (w->request.op == ETCD_LOOK && w->fault == ARBITER_FAULT_NONE &&
@@ -296,7 +309,7 @@ static void on_reply(uv_poll_t *poll, int status, int events)
 
         ssize_t n = recv(w->talk.socket, &w->reply, sizeof(w->reply), MSG_DONTWAIT);
         if (n == 0 || (n == -1 && errno != EAGAIN && errno != EINTR)) {
-                uv_poll_stop(poll); /* it has ended: on_exit_of() follows */
+                uv_poll_stop(poll); /* haven-etcd has exited, and on_exit_of() will be called. */
                 return;
         }
         if (n != (ssize_t)sizeof(w->reply) || w->reply.id != w->request.id ||
@@ -334,7 +347,7 @@ void core_arbiter_etcd_diagnose(const struct core *core, bool responds, struct a
         ret->remedy = remedies[ret->fault];
 }
 
-/* --- life --- */
+/* --- Setup and shutdown --- */
 
 int core_arbiter_etcd_open(struct core *core)
 {
@@ -361,14 +374,15 @@ void core_arbiter_etcd_close(struct core *core)
         forget(w);
 }
 
-/* haven-etcd writes nothing for this, and says that a full store could not vote. */
+/* haven-etcd writes nothing for this request, but reports a failure if etcd is full and therefore could not
+ * store a vote. */
 bool core_arbiter_etcd_votes(struct core *core, char why[static ETCD_TEXT])
 {
         const struct timeval patience = {.tv_sec = TRY_S};
         int pair[2], error = core_arbiter_etcd_open(core);
         struct etcd_way *w = core->etcd;
 
-        core->loop = uv_default_loop(); /* which never turns */
+        core->loop = uv_default_loop(); /* Required to start the child; this loop is never run. */
         if (!error && socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) == -1)
                 error = -errno;
         if (!error)

@@ -1,4 +1,6 @@
-/* The fence arbiter in the core: its questions and answers, and the powering off that it wants. */
+/* Connects haven-core to the fence arbiter (cluster/arbiter_fence.h), with which one of two nodes gets the
+ * deciding vote by powering off its peer. Answers the state machine's requests, and starts the fencing when
+ * the arbiter calls for it. */
 #include "core/core.h"
 
 #include <stdio.h>
@@ -8,7 +10,8 @@ static int other(const struct core *core)
         return core->self == 0 ? 1 : 0;
 }
 
-/* Not in the turn that asked: the answer is the next event. */
+/* Delivers the arbiter's reply. A timer is used because core_event() cannot queue an arbiter reply while it
+ * is still handling the event that caused the request. */
 static void on_timer(uv_timer_t *timer)
 {
         struct core *core = timer->data;

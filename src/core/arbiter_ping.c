@@ -1,5 +1,5 @@
-/* The readiness check of the ping targets. Each target has its own probe, which an arbitration never waits for and
- * never uses as a vote. */
+/* The readiness check of the targets of `arbiter ping`. Each target has its own periodic probe. The arbiter
+ * itself (arbiter.c) never waits for these probes, and never counts their results as a vote. */
 #include "core/arbiter_diagnosis.h"
 
 #include "base/duration.h"
@@ -9,7 +9,8 @@
 #include <string.h>
 
 #define PROBE_INTERVAL span_s(20)
-#define PROBE_TIMEOUT  span_s(2) /* at least; long enough to distinguish a slow target from a silent one */
+/* Minimum timeout. It is long enough to distinguish a slow target from an unreachable one. */
+#define PROBE_TIMEOUT span_s(2)
 
 _Static_assert(TARGETS_MAX < PING_ASKS_MAX, "the probes leave room for an arbitration");
 
@@ -21,12 +22,13 @@ static const struct problem_type ping_target_unreachable = {
                 "check the target's address, the route to it and the firewalls, or remove it from 'arbiter ping'",
 };
 
-/* The pinger keeps pointers to these entries, and exists until the process exits. */
+/* These entries are static because the pinger keeps pointers to them, and the pinger exists until the process
+ * exits. */
 static struct target {
         struct ip ip;
-        span limit; /* for the round trip */
+        span limit; /* longest acceptable round-trip time */
         struct readiness check;
-        const char *remedy; /* for the last failure; NULL: the remedy of the problem's type */
+        const char *remedy; /* remedy for the last failure; NULL: that of the problem type */
 } targets[TARGETS_MAX];
 
 static void on_reply(void *user, const struct ping_answer *a)

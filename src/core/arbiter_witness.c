@@ -1,9 +1,10 @@
-/* The way to the witness: what the brain asks goes out sealed over every address of it, the first answer
- * counts.
+/* The client of the witness in haven-core. Each request of the state machine is encrypted, authenticated and
+ * sent to every address of the witness. The first reply is used.
  *
- * A question is numbered; an answer counts only for a question that this core sent and remembers, from when
- * that left. The witness's life stands in every question: asked under an old one, it asks to be asked again.
- */
+ * Requests are numbered. A reply is accepted only for a request that this haven-core process sent and still
+ * remembers, and it is dated from the time at which that request was sent. Every request also names the
+ * witness's incarnation (`life`). If that value is outdated, the witness asks for the request to be
+ * repeated. */
 #include "core/arbiter_diagnosis.h"
 
 #include "base/duration.h"
@@ -17,11 +18,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Questions whose answers may still come: far more than fit into `dead` at the usual rate. */
+/* Number of recent requests that are remembered. At the usual rate, far fewer are sent within one failure
+ * timeout. */
 #define ASKED_MAX 16
 
 struct asked {
-        uint32_t seq; /* 0: free */
+        uint32_t seq; /* 0: unused entry */
         instant at;
         bool answered;
 };
@@ -31,25 +33,29 @@ struct witness_way {
         uv_udp_t udp[2]; /* IPv4, IPv6 */
         bool open[2];
         struct seal seal;
-        struct seal second;  /* with the other key first: the witness reads its file only when it starts */
-        bool asks_by_second; /* since a question had no answer */
+        /* Like `seal`, but encrypts with the second key. During a key rotation the witness might have only
+         * that key, because it reads its key file only at startup. */
+        struct seal second;
+        bool asks_by_second; /* use `second`; toggled after each unanswered request */
         uint64_t life;
         uint32_t seq;
         struct asked asked[ASKED_MAX];
-        instant unanswered_since; /* LONG_AGO: the newest question was answered */
+        /* When the first request after the last reply was sent; INSTANT_LONG_AGO if none has been sent since
+         * that reply. */
+        instant unanswered_since;
         enum packet_refusal refused;
-        int send_error;    /* of the latest request: 0 or a negative errno */
-        int storage_error; /* errno that the witness reported last; 0: it can store a vote */
+        int send_error;    /* result of sending the latest request: 0 or a negative errno */
+        int storage_error; /* last errno from the witness; 0: it can store a vote */
         instant storage_reported;
-        instant key_rejected; /* when a packet with an unknown key last came from the witness's address */
+        instant key_rejected; /* When a packet with an unknown key last arrived from the witness's address. */
 
-        struct witness_question question; /* the newest, */
-        bool repeated;                    /* asked again for a new life already */
+        struct witness_question question; /* the latest request */
+        bool repeated; /* `question` was already repeated for a new incarnation of the witness */
         uint8_t document[DOCUMENT_BYTES_MAX];
         uint8_t body[PACKET_BODY_MAX], packet[PACKET_MAX], input[PACKET_MAX];
 };
 
-/* --- asking --- */
+/* --- Sending requests --- */
 
 static int send_packet(struct witness_way *w, size_t n)
 {
@@ -119,7 +125,7 @@ void core_arbiter_witness_ask(struct core *core, const struct arbiter_question *
         ask(w);
 }
 
-/* --- its answers --- */
+/* --- Handling replies --- */
 
 static bool is_witness(const struct witness_way *w, const struct ip *ip)
 {
@@ -140,7 +146,7 @@ static void refuse(struct witness_way *w, enum packet_refusal why, const struct 
         if (why == PACKET_UNKNOWN_KEY && is_witness(w, &ip))
                 w->key_rejected = instant_now();
         if (w->refused == why)
-                return; /* said already */
+                return; /* This reason has already been logged. */
         w->refused = why;
         log_warning("arbiter witness: rejected a packet from %s: %s", ip_format(&ip, text),
                     packet_refusal_name(why));
@@ -149,7 +155,7 @@ static void refuse(struct witness_way *w, enum packet_refusal why, const struct 
 static void take(struct witness_way *w, const struct witness_answer *a, const struct sockaddr *from)
 {
         struct asked *asked = &w->asked[a->seq % ASKED_MAX];
-        static struct document document; /* large; the core has one thread */
+        static struct document document; /* Static because it is large; only the event loop uses it. */
         char text[IP_TEXT], took[SPAN_TEXT];
         struct ip ip;
 
@@ -158,7 +164,9 @@ static void take(struct witness_way *w, const struct witness_answer *a, const st
         w->unanswered_since = INSTANT_LONG_AGO;
         if (a->again && !w->repeated && a->seq == w->seq) {
                 w->repeated = true;
-                w->question.without = false; /* it was so when it was first asked (rule 6) */
+                /* `without` was valid when the request was first sent. A repeated request must not readmit
+                 * the witness on that basis (rule 6). */
+                w->question.without = false;
                 ask(w);
                 return;
         }
@@ -183,11 +191,12 @@ static void on_packet(uv_udp_t *udp, ssize_t n, const uv_buf_t *buffer, const st
         size_t length;
 
         if (n <= 0 || !from || flags & UV_UDP_PARTIAL)
-                return; /* nothing more, or an ICMP error: the question is asked anew anyway */
+                /* No more data, or an ICMP error. The state machine repeats the request in any case. */
+                return;
         enum packet_refusal why =
                 seal_open(&w->seal, (const uint8_t *)buffer->base, (size_t)n, w->body, &length);
         if (why == PACKET_ACCEPTED && length == 0)
-                return; /* the witness has only this node's other key, which the next request uses */
+                return; /* The witness has only this node's other key, which the next request uses. */
         if (why == PACKET_ACCEPTED)
                 why = answer_decode(w->body, length, &a);
         if (why == PACKET_ACCEPTED && a.to != text_id(w->core->config->node[w->core->self].name))
@@ -200,10 +209,10 @@ static void on_packet(uv_udp_t *udp, ssize_t n, const uv_buf_t *buffer, const st
         }
         const struct asked *asked = &w->asked[a.seq % ASKED_MAX];
         if (a.seq != 0 && (asked->seq != a.seq || asked->answered))
-                return; /* its copy by another way, or too late to count */
+                return; /* The reply is a duplicate from another address, or has arrived too late. */
         w->storage_error = a.storage_error;
         w->storage_reported = instant_now();
-        if (a.seq != 0) /* otherwise only a notice that the response could not be stored */
+        if (a.seq != 0) /* A packet with number 0 only reports that the witness could not store its state. */
                 take(w, &a, from);
 }
 
@@ -256,7 +265,7 @@ static void on_room(uv_handle_t *udp, size_t suggested, uv_buf_t *ret_buffer)
         *ret_buffer = uv_buf_init((char *)w->input, sizeof(w->input));
 }
 
-/* --- life --- */
+/* --- Setup and shutdown --- */
 
 static int open_family(struct witness_way *w, int family)
 {
@@ -296,7 +305,7 @@ int core_arbiter_witness_open(struct core *core, const struct keyring *keys)
         core_arbiter_witness_keys(core, keys);
         error4 = open_family(core->witness, 0);
         error6 = open_family(core->witness, 1);
-        return error4 && error6 ? error4 : 0; /* a machine may have one family only */
+        return error4 && error6 ? error4 : 0; /* A machine may support only one address family. */
 }
 
 void core_arbiter_witness_close(struct core *core)

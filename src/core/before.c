@@ -1,9 +1,12 @@
-/* The configuration in force, kept in the run directory. A core that follows one that died reads the file
- * anew, and the file may have lost a group meanwhile that runs here, or have another `everywhere` for it.
- * `haven reload` and `haven restart` refuse such a file; where nobody was asked, the next core goes on with
- * the configuration before it, which can name what it adopts and stop it. The same holds for
- * changed resources during maintenance, when nothing may be stopped, and for the first core after a crash of havend, which must
- * stop the data groups that the previous havend has left running. */
+/* Keeps a copy of the configuration that is in effect in the run directory, and falls back to that copy if a
+ * restarted haven-core cannot use the configuration file.
+ *
+ * A restarted haven-core reads the configuration file again. In the meantime, a group that runs on this node
+ * may have been removed from the file, or its `everywhere` setting may have changed. `haven reload` and
+ * `haven restart` refuse such a file. After a crash, the next haven-core uses the saved copy instead, so that
+ * it can adopt the group and stop it. The same applies to resources that were changed during maintenance,
+ * when nothing may be stopped, and to the first haven-core after a crash of havend, which must stop the data
+ * groups that the previous havend left running. */
 #include "core/core.h"
 
 #include "base/file.h"
@@ -24,7 +27,9 @@ static void on_mistake(void *user, const char *file, int line, const char *text)
         log_error("%s:%d: %s", file, line, text);
 }
 
-/* What is held has an owner; what runs without being held runs everywhere. */
+/* Returns whether the configuration has the running group `g`, with a matching `everywhere` setting. A
+ * running group whose shared memory entry is LEDGER_FREE needs no lease, so it must be one that runs
+ * everywhere. */
 static bool names(const struct config *c, struct ledger_group *g)
 {
         for (size_t i = 0; i < c->group_count; i++)
@@ -41,7 +46,8 @@ static bool names_what_runs(const struct config *c, struct ledger *l)
         return true;
 }
 
-/* False: it cannot be read, or does not name what runs. */
+/* Replaces the configuration with the one saved at `path`. Returns false, and changes nothing, if that file
+ * cannot be read or lacks this node or a running group. */
 static bool go_on_with(struct core *core, const char *path)
 {
         bool good;
@@ -128,7 +134,8 @@ void core_before_choose(struct core *core)
                 core->taken_back = true;
                 return;
         }
-        /* where that does not name it either, the file's it is: the supervisor ends the rest with the lease */
+        /* If the saved configuration does not match the running groups either, the configuration file stays
+         * in effect. The supervisor then stops the unknown groups when the lease expires. */
         if (path_join(core->options.run_dir, PATH_RUNNING, path) == 0 &&
             (!names_what_runs(core->config, l) || is_changed_in_maintenance(core, path)))
                 core->file_refused = go_on_with(core, path);

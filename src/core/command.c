@@ -1,4 +1,6 @@
-/* Operators' orders: names become indices, the brain carries them out, the end is told to who asked. */
+/* Dispatches operators' commands from the control socket. For a command to the cluster state machine, this
+ * file translates names into indices, submits the command, and sends the result to the client when the
+ * command has completed. */
 #include "core/core.h"
 
 #include "base/text.h"
@@ -71,7 +73,8 @@ int core_find_node(const struct core *core, const char *name, char *text, size_t
                 return node;
         for (size_t i = 0; i < core->config->node_count; i++)
                 known[i] = core->config->node[i].name;
-        int host = config_find_host(core->config, name); /* with its domain, as people call the machine */
+        /* The operator may have typed the host name with its domain. */
+        int host = config_find_host(core->config, name);
         say_unknown(core, "node", name,
                     host >= 0 ? known[host] : nearest(name, known, core->config->node_count), text, size);
         return -ENOENT;
@@ -92,7 +95,8 @@ int core_find_resource(const struct core *core, int group, const char *name, cha
         return -ENOENT;
 }
 
-/* A replica runs on several nodes, and haven itself keeps addresses, directors and mirrors working. */
+/* The other resource types cannot be handled separately: a replica runs on several nodes, and haven itself
+ * keeps addresses, directors and mirrors working. */
 bool core_resource_is_separable(const struct config_resource *r)
 {
         return !r->promotable &&
@@ -100,7 +104,8 @@ bool core_resource_is_separable(const struct config_resource *r)
                 r->kind == RESOURCE_OCF || r->kind == RESOURCE_FILESYSTEM || r->kind == RESOURCE_NFS);
 }
 
-/* Who is in no file any more may still have to be said to be off. */
+/* Like core_find_node(), but for `haven confirm-off` also finds a node that has been removed from the
+ * configuration. The cluster may still be waiting for the confirmation that such a node is off. */
 static int find_node(const struct core *core, const struct request *c, char *text, size_t size)
 {
         const struct config *config = core->config;
@@ -144,7 +149,8 @@ static bool fill(struct core *core, const struct request *c, struct order *o, ch
         return core_resource_is_separable(r);
 }
 
-/* `haven start` only cancels `haven stop`, and so cannot help a group that is not stopped but has failed. */
+/* Returns true, with a message in `text`, for `haven start` on a failed group. That command only cancels
+ * `haven stop`, so it cannot start a group that has failed. */
 static bool start_is_futile(const struct core *core, const struct request *c, char *text, size_t size)
 {
         int group = config_find_group(core->config, c->group);
@@ -167,7 +173,7 @@ static void give_order(struct core *core, const struct request *c, struct api_re
                 api_reply_send(reply, -ENOENT, text);
                 return;
         }
-        /* Without a lease, this node's copy of the state may be outdated. */
+        /* Without a lease, this node's copy of the replicated state may be outdated. */
         if (cluster_has_lease(core->brain, instant_now()) &&
             order_is_in_effect(cluster_document(core->brain), &o)) {
                 if (start_is_futile(core, c, text, sizeof(text))) {
@@ -187,7 +193,8 @@ static void give_order(struct core *core, const struct request *c, struct api_re
         api_reply_send(reply, -EBUSY, order_error_text(ORDER_BUSY));
 }
 
-/* What cannot be taken back is on record with who wanted it, done or not. */
+/* Records which user gave an irreversible command. The request is recorded whether or not the command
+ * succeeds. */
 static void tell_who(struct core *core, const struct request *c, const char *action)
 {
         char text[160];
@@ -247,7 +254,7 @@ void core_command(void *user, const struct request *c, struct api_reply *reply)
         case REQUEST_DRILL: core_drill(core, c, reply); break;
         case REQUEST_DRAIN:
         case REQUEST_UNDRAIN: core_drain(core, c, reply); break;
-        default: assert(!"a question is not an order"); /* api.c answers those */
+        default: assert(!"a question is not an order"); /* api.c answers the read-only requests. */
         }
 }
 
@@ -262,7 +269,7 @@ static bool has_place(const struct core *core, const struct config_group *g)
         return false;
 }
 
-/* The first suspended group that runs on the node, or -1. */
+/* Returns the first group on the node that is suspended by maintenance and is not stopped, or -1. */
 static int suspended_on(const struct core *core, int node)
 {
         const struct document *d = cluster_document(core->brain);
@@ -276,7 +283,8 @@ static int suspended_on(const struct core *core, int node)
         return -1;
 }
 
-/* The first suspended group that has to stop for `haven stop`: the group itself, or one that depends on it. Or -1. */
+/* Returns the first group that `haven stop` would have to stop but that is suspended by maintenance, or -1.
+ * The result is `group` itself or a group that depends on it. */
 static int suspended_dependent(const struct core *core, int group)
 {
         const struct cluster_settings *s = core->settings;
@@ -294,7 +302,8 @@ static int suspended_dependent(const struct core *core, int group)
         return -1;
 }
 
-/* The response to a command that was recorded but has no effect yet because of maintenance, or NULL. */
+/* Returns the response to a command that was recorded but has no effect yet because of maintenance. Returns
+ * NULL for any other command. */
 static const char *deferred_text(const struct core *core, const struct request *c, char *text, size_t size)
 {
         int group = config_find_group(core->config, c->group);
@@ -327,7 +336,8 @@ static const char *refused_maintenance_text(const struct request *c, enum order_
         return text;
 }
 
-/* Whoever empties the last node of a group stops it, and may not have meant to. */
+/* Returns the response to `haven standby`, which names the groups that have no online node left. The operator
+ * may not have intended to stop these groups. */
 static const char *standby_text(const struct core *core, char *text, size_t size)
 {
         const char *before = "done; no online node is left to run ";
@@ -372,7 +382,8 @@ static const char *refused_move_text(const struct core *core, const struct reque
         return text;
 }
 
-/* `clear` may move a group that is well: who forgives its failures is told so. */
+/* Returns the response to a completed command. The response to `haven clear` points out that the command may
+ * move a healthy group. */
 static const char *order_text(const struct core *core, const struct request *c, enum order_error error,
                               char *text, size_t size)
 {

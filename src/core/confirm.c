@@ -1,6 +1,10 @@
-/* `haven reload --confirm`: the configuration before comes back by itself unless somebody confirms the new one. It is kept in
- * the run directory, below the instant of its return and which one it replaces: a core that follows one that died waits on, and
- * does not fall back to what was taken back, as long as the file says just that. */
+/* Implements `haven reload --confirm`: the previous configuration is restored automatically unless an
+ * operator confirms the new one in time.
+ *
+ * The previous configuration is saved in the run directory. Its first line (HEAD) holds the deadline and the
+ * digest of the unconfirmed configuration. A restarted haven-core thus keeps waiting for the same deadline,
+ * and does not load a configuration that has already been reverted. The saved file applies only while the
+ * configuration file still has that digest. */
 #include "core/core.h"
 
 #include "base/file.h"
@@ -15,7 +19,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#define SETTLED span_s(1) /* a core that has just begun adopts first what runs */
+/* Minimum delay before a new haven-core reverts, so that it can first adopt the running resources. */
+#define SETTLED span_s(1)
 #define HEAD    "# until %" PRId64 " instead of %" PRIx64 "\n"
 
 static void keep(const struct core *core)
@@ -57,7 +62,8 @@ static void go_back(uv_timer_t *timer)
         char why[NOTE_TEXT];
 
         if (engine_refuses_reload(core->engine, before, why, sizeof(why))) {
-                uv_timer_start(&core->confirm, go_back, 1000, 0); /* for example, until maintenance ends */
+                /* Retry, for example until maintenance has ended. */
+                uv_timer_start(&core->confirm, go_back, 1000, 0);
                 return;
         }
         core->before = NULL;
@@ -124,7 +130,9 @@ static void on_mistake(void *user, const char *file, int line, const char *text)
         log_warning("%s:%d: %s", file, line, text);
 }
 
-/* When it comes back, or came; false: there is none, or the file says something else by now. */
+/* Reads the deadline of the saved configuration, which may be in the past, and stores the file's name in
+ * `path`. Returns false if there is no such file, or if the configuration file has changed since it was
+ * written. */
 static bool read_head(const struct core *core, char path[static PATH_SIZE], instant *ret_at)
 {
         FILE *file = path_join(core->options.run_dir, PATH_UNCONFIRMED, path) == 0 ? fopen(path, "re") : NULL;
@@ -144,8 +152,9 @@ bool core_confirm_is_over(const struct core *core, char path[static PATH_SIZE])
         return read_head(core, path, &at) && instant_reached(instant_now(), at);
 }
 
-/* The one that is to come back, with the numbers of this core's nodes; NULL: there is none, or the file has changed so much
- * meanwhile that no reload leads back to it. */
+/* Loads the configuration that must be restored, with the node indices that this process uses. Returns NULL
+ * if there is none, or if it differs so much from the current configuration that a reload could not restore
+ * it. */
 static struct config *find_before(const struct core *core, instant *ret_at)
 {
         char path[PATH_SIZE];
@@ -173,7 +182,8 @@ void core_confirm_go_on(struct core *core)
                 tell_taken_back(core);
                 return;
         }
-        if (core->inherited.ledger->core > 1) /* who starts havend anew wants the file as it is */
+        /* After a full restart of havend, the configuration file applies as it is. */
+        if (core->inherited.ledger->core > 1)
                 before = find_before(core, &at);
         core->before = before;
         if (before)

@@ -1,5 +1,6 @@
-/* Groups of which each node has a copy of the data: what the cluster wants goes to their databases before
- * they are started and whenever it changes, and what these say goes to the cluster. */
+/* Connects the cluster state machine to the databases of groups with replicated data. The desired replication
+ * state is passed to each database before it starts and after every change. The database's reports are passed
+ * back to the state machine. */
 #include "core/core.h"
 
 #include "base/log.h"
@@ -24,7 +25,8 @@ static bool is_of(const struct config_group *g, int node)
         return memchr(g->node, node, g->node_count) != NULL;
 }
 
-/* After `haven stop` the last to serve goes first, and the others when nobody is left to follow. */
+/* Returns whether the local database server should be stopped because the group is stopped (`haven stop`).
+ * The primary stops first, and the replicas stop when there is no primary left to replicate from. */
 static bool rests(const struct core *core, const struct config_group *g, const struct cluster_copies *wish)
 {
         const struct assignment *a = document_group_const(cluster_document(core->brain), g->id);
@@ -91,7 +93,8 @@ void core_copy_said(struct core *core, int group)
                                                  .text = v->is.text});
         core_health_room(core, group, v->is.full);
         core_reading_look(core);
-        /* one that is about to lead may have to be told first whom it need not wait for */
+        /* A server that is about to be promoted also reports, because it may first need to learn which
+         * replicas it does not have to wait for. */
         if (epoch_none(v->is.epoch) || v->is.answers_unknown)
                 return;
         core_event(core, &(struct cluster_event){.kind = CLUSTER_EV_COPIES,
@@ -112,12 +115,13 @@ void core_copies_recall(struct core *core)
         text_copy(s.node[0].name, sizeof(s.node[0].name), core->options.node);
         for (size_t i = 0; i < core->config->group_count; i++) {
                 struct config_group *g = &core->config->group[i];
-                struct config_resource *r = g->resource; /* a copy is the first */
+                /* A database is always the group's first resource. */
+                struct config_resource *r = g->resource;
                 if (!config_copy(g) || !r->data[0] || !is_of(g, core->self))
                         continue;
                 text_format(path, sizeof(path), "%s/%s.%s/memory", core->data_dir, g->name, r->name);
                 if (access(path, F_OK) == 0)
-                        continue; /* it is known here by that name */
+                        continue; /* This node already knows the database by this name. */
                 text_copy(s.group, sizeof(s.group), g->name);
                 text_copy(s.data, sizeof(s.data), r->data);
                 data_memory_find(&s, core->data_dir, name);
@@ -149,7 +153,8 @@ char *core_copies_names(const struct core *core)
         return text;
 }
 
-/* The mark beside the data and the memory of each node have it: by another name every copy would be somebody else's. */
+/* The resource name is stored in the marker next to the data and in each node's record of the database. Under
+ * a new name, every node would treat its copy as foreign data. */
 bool core_copies_keep_names(const char *names, const struct config *fresh, FILE *to)
 {
         char *text = strdup(names), *rest = text, *data;
@@ -175,7 +180,7 @@ bool core_copies_keep_names(const char *names, const struct config *fresh, FILE 
         return keep;
 }
 
-/* --- for people --- */
+/* --- Status output --- */
 
 static const char *role_on(const struct core *core, int group, int node)
 {
@@ -200,13 +205,15 @@ static const char *role_on(const struct core *core, int group, int node)
         }
 }
 
-/* The owner hears its followers confirm; the others know what each said of itself, a moment ago. */
+/* Fills in the replica's lag. The primary's node knows it from the replica's confirmations. Other nodes
+ * compute it from the positions that the nodes last reported; `most` is the position of the primary. */
 static void view_distance(const struct core *core, int group, int node, uint64_t most, struct view_copy *c)
 {
         const struct copy_view *own = engine_copy(core->engine, group);
         bool told = own && own->is.role == DATA_ROLE_LEADER && own->is.told >> node & 1 &&
                     own->is.follower[node].stream != DATA_AWAY;
-        /* A MariaDB primary knows what a replica has received, but not how much of it remains to be applied. */
+        /* A MariaDB primary knows what a replica has received, but not how much of it remains to be
+         * applied. */
         bool unapplied = told && own->is.follower[node].behind_seconds > 0 &&
                          config_copy(&core->config->group[group])->kind == RESOURCE_MARIADB;
 
@@ -216,13 +223,14 @@ static void view_distance(const struct core *core, int group, int node, uint64_t
         c->behind_seconds = told ? (int64_t)own->is.follower[node].behind_seconds : -1;
 }
 
-/* An upper bound on the age of the data on this node's replica, or -1. The bound grows while haven-data is silent. */
+/* Returns an upper bound on the age of the data on this node's replica in microseconds, or -1 if it is
+ * unknown. The bound grows while haven-data sends no reports. */
 static int64_t local_lag_us(const struct config_group *g, const struct copy_view *own, bool synchronous)
 {
         if (!own || !own->heard || own->is.role != DATA_ROLE_FOLLOWER)
                 return -1;
         span age = span_between(own->heard_at, instant_now());
-        if (config_copy(g)->kind == RESOURCE_DRBD) /* applies each write before it confirms the write */
+        if (config_copy(g)->kind == RESOURCE_DRBD) /* DRBD applies each write before it confirms the write. */
                 return synchronous ? age.us : -1;
         return own->is.lag == DATA_LAG_UNKNOWN ? -1 : span_add(span_ms(own->is.lag), age).us;
 }

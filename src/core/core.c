@@ -1,4 +1,6 @@
-/* haven-core: started by havend, and again whenever it dies; what it finds in the ledger it goes on with. */
+/* The main program of haven-core: startup, signal handling and shutdown. The supervisor (havend) starts this
+ * process, and restarts it whenever it exits unexpectedly. A restarted process continues from the state in
+ * shared memory. */
 #include "core/core.h"
 
 #include "api/view_text.h"
@@ -50,7 +52,8 @@ static int read_config(struct core *core)
         return 0;
 }
 
-/* The nodes have the numbers that the document gives them, whatever the order of their names. */
+/* Gives the nodes the indices that they have in the saved replicated state, regardless of the order of their
+ * names. Returns 0 or a negative errno. */
 static int arrange(struct core *core)
 {
         uint32_t ids[DOCUMENT_NODES_MAX];
@@ -73,8 +76,8 @@ static int arrange(struct core *core)
         return 0;
 }
 
-/* Heartbeats must not wait for the disk or for other programs. The supervisor has already logged the
- * restrictions that apply to both processes. */
+/* Locks memory and acquires real-time priority, so that heartbeats wait neither for the disk nor for other
+ * programs. The supervisor has already logged the restrictions that apply to both processes. */
 static void acquire_protections(struct core *core)
 {
         struct protections *p = &core->protections;
@@ -156,7 +159,7 @@ static void on_term(uv_signal_t *signal, int number)
         core_event(core, &(struct cluster_event){.kind = CLUSTER_EV_LEAVE});
 }
 
-/* Another core follows: what runs goes on running. */
+/* Exits without stopping any resource, because the supervisor is about to start a new haven-core. */
 static void on_usr2(uv_signal_t *signal, int number)
 {
         struct core *core = signal->data;
@@ -172,7 +175,8 @@ static void on_hup(uv_signal_t *signal, int number)
         core_reload(signal->data, SPAN_ZERO, NULL);
 }
 
-/* Without a supervisor nobody would release what we hold when we die too: give it away while we can. */
+/* Leaves the cluster when the supervisor has exited. If this process then died too, nothing would release the
+ * node's resources, so the groups are handed over while that is still possible. */
 static void on_life(uv_poll_t *poll, int status, int events)
 {
         struct core *core = poll->data;
@@ -229,7 +233,8 @@ static bool is_silent(void *user, int node)
         return cluster_node(core->brain, (uint8_t)node, instant_now(), text, sizeof(text)) == NODE_OFFLINE;
 }
 
-/* There is time enough yet to say something about it before others act. */
+/* Returns whether the node's heartbeats are overdue. This becomes true before the failure timeout expires, so
+ * that there is still time to report it before other nodes act. */
 static bool is_late(void *user, int node)
 {
         const struct core *core = user;
@@ -240,8 +245,9 @@ static bool is_late(void *user, int node)
         return span_between(cluster_sight(core->brain, (uint8_t)node).heard, instant_now()).us > late.us;
 }
 
-/* One that has not been proven to have let go; or who had it before a split that has healed, and gets it back by the
- * epoch of then. */
+/* Returns another node that might still run the group, or -1. This is either a former owner that has not been
+ * proven to have stopped the group (a debt), or the owner from before a split brain that has healed. The
+ * latter gets the group back under its old epoch, which is lower than `epoch`. */
 static int earlier_holder(void *user, const char *group, struct engine_epoch epoch)
 {
         const struct core *core = user;
@@ -283,10 +289,12 @@ static int open_rooms(struct core *core)
         char path[PATH_SIZE];
         int error = path_join(core->options.state_dir, PATH_EVENTS, path);
 
-        path_program("haven-guard", core->guard_program); /* a process says so when it is not there */
+        /* If the program is missing, the start of a `process` resource reports that. */
+        path_program("haven-guard", core->guard_program);
         path_program("haven-data", core->data_program);
         if (path_program("haven-checker", core->checker_program) < 0)
-                core->checker_program[0] = '\0'; /* a director says so when it needs it */
+                /* A director reports the missing program when it needs it. */
+                core->checker_program[0] = '\0';
 
         if (!error)
                 error = path_data(core->options.state_dir, core->data_dir);
@@ -336,7 +344,8 @@ static void watch(struct core *core)
         uv_poll_start(&core->life, UV_DISCONNECT | UV_READABLE, on_life);
 }
 
-/* Not a state that is missing or damaged, which is a node without a vote: one that says more than we know. */
+/* Returns false only if the state file requires a newer release. A missing or damaged file is acceptable,
+ * because the node then starts without a vote. */
 static bool state_understood(const struct core *core)
 {
         char text[STATE_TEXT];
@@ -380,7 +389,8 @@ static int serve(struct core *core)
         return HAVEND_EXIT_OK;
 }
 
-/* What runs goes on running, for the next core or because nothing does. */
+/* Frees all modules without stopping any resource. Either the next haven-core adopts the resources, or none
+ * is running. */
 static void close_rooms(struct core *core, int status)
 {
         bool nothing_held =
@@ -443,7 +453,8 @@ int main(int argc, char **argv)
         log_open("haven-core", core->options.foreground,
                  getenv("HAVEN_DEBUG") ? LOG_LEVEL_DEBUG : LOG_LEVEL_INFO);
         if (!state_understood(core))
-                return HAVEND_EXIT_CONFIG; /* only a person can install another */
+                /* A restart would not help; an operator must install a newer release. */
+                return HAVEND_EXIT_CONFIG;
         core_before_choose(core);
         if (arrange(core) < 0)
                 return HAVEND_EXIT_CONFIG;

@@ -1,8 +1,22 @@
-/* core.h - the process that thinks and acts: it turns what happens into events for src/cluster, and what that
- * decides into deeds of the other rooms. It decides nothing itself.
+/* The state and the internal interfaces of haven-core, the main process of a node. haven-core turns its
+ * inputs into events for the cluster state machine (src/cluster), and has the other modules carry out the
+ * resulting actions. All decisions about the cluster are made by the state machine.
  *
- * One loop, one thread but for the writing of the state file. Every event goes through core_event(); deeds
- * may report at once, so events that arise during a turn wait for its end. */
+ * haven-core runs one event loop, and every function declared here is called from that thread. Worker threads
+ * do only work that might block, such as writing the state file. Every event goes through core_event(). An
+ * action can report its result immediately, so events that arise while another event is being handled are
+ * queued.
+ *
+ * Conventions in src/core:
+ *   turn       one call of core_event(), including the events that are queued during the call
+ *   *_turn()   is called in every turn, and must be fast
+ *   *_view()   fills in a part of the status (struct view)
+ *   *_open()   is called at startup, some also later; an int result is 0 or a negative errno
+ *   group      as an int, an index into config->group; as a uint32_t, the ID, which survives reloads
+ *   node       an index into config->node
+ *   ledger     the memory that is shared with the supervisor (main/ledger.h)
+ *   engine     the module that starts and stops the resources of groups (resource/engine.h)
+ *   board      the replicated alert state (watch/board.h) */
 #pragma once
 
 #include "api/api.h"
@@ -26,7 +40,8 @@
 #include <stdbool.h>
 #include <uv.h>
 
-#define CORE_QUEUE_MAX  256 /* events that arise within one turn; every group may report a few times */
+/* Maximum number of events that are queued in one turn. Every group may report several times. */
+#define CORE_QUEUE_MAX  256
 #define CORE_ORDERS_MAX TODO_ORDERS_MAX
 
 struct core_event {
@@ -34,9 +49,9 @@ struct core_event {
         char text[NOTE_TEXT];
 };
 
-/* An operator who waits for the end of an order. */
+/* A client that is waiting for the result of a command. */
 struct core_order {
-        uint32_t id; /* 0: free */
+        uint32_t id; /* 0: unused entry */
         struct api_reply *reply;
         struct request command;
 };
@@ -54,59 +69,63 @@ struct core {
         uv_loop_t *loop;
         struct config *config;
         int self; /* index into config->node */
+        /* The configuration as the state machine sees it, and the state machine itself. */
         struct cluster_settings *settings;
         struct cluster *brain;
 
         struct transport *transport;
         struct takeover *takeover;
         struct engine *engine;
-        struct checker *checker;         /* NULL: nothing has a check */
-        char checker_program[PATH_SIZE]; /* haven-checker */
-        char guard_program[PATH_SIZE];   /* haven-guard */
-        char data_program[PATH_SIZE];    /* haven-data */
-        char data_dir[PATH_SIZE];        /* what databases remember */
-        char data_secret[KEY_FOR_DATA];  /* by which they know each other */
+        struct checker *checker;         /* NULL if no health check is configured */
+        char checker_program[PATH_SIZE]; /* path of haven-checker */
+        char guard_program[PATH_SIZE];   /* path of haven-guard */
+        char data_program[PATH_SIZE];    /* path of haven-data */
+        char data_dir[PATH_SIZE];        /* directory for the persistent state of databases */
+        char data_secret[KEY_FOR_DATA];  /* secret with which databases authenticate each other */
         struct watching *watching;
         struct gather *gather;
         struct problems *problems;
-        struct drill *drill;          /* NULL: none is under way */
-        struct cluster_promise found; /* what the core before this one had left running */
-        bool looked;                  /* `found` is filled */
-        bool unwell;                  /* a check of this node's own is down */
-        uint16_t penalty;             /* of those that only make it less preferred */
-        struct notifier *notifier;    /* NULL: nobody is told */
+        struct drill *drill;          /* the running `haven drill`, or NULL */
+        struct cluster_promise found; /* the groups that the previous haven-core left running */
+        bool looked;                  /* `found` has been filled in */
+        bool unwell;                  /* a node health check without a penalty is down */
+        uint16_t penalty;             /* sum of the penalties of the failing node checks */
+        struct notifier *notifier;    /* NULL until a group has a `notify` program */
+        /* Sets of group IDs, one for each reason why this node is unsuitable for a group (health.c). */
         struct groups {
                 size_t count;
                 uint32_t id[GROUPS_MAX];
-        } unable,              /* groups that the engine says this node cannot serve */
-                full,          /* whose database has no room here */
-                lesser,        /* of whose data another node has more */
-                behind,        /* that read a copy which is too old here, */
-                written;       /* or is written here */
-        struct pinger *pinger; /* NULL: the arbiter is another */
+        } unable,              /* the engine cannot run the group on this node */
+                full,          /* the group's database has run out of disk space */
+                lesser,        /* another node has newer data of the group */
+                behind,        /* the group reads from a local replica that lags too much */
+                written;       /* the group prefers a replica, but this node is the primary */
+        struct pinger *pinger; /* NULL unless the arbiter is `ping` */
         struct fencer *fencer;
         struct core_unfence *unfence;
         struct arbiter_fence fence_arbiter;
-        uv_timer_t fence_timer; /* its answer to the question */
+        uv_timer_t fence_timer; /* delivers `fence_answer` to the state machine */
         struct arbiter_answer fence_answer;
         instant fence_asked;
-        int32_t watchdog_state; /* as told to the brain */
+        int32_t watchdog_state; /* as last reported to the state machine */
         struct group_started {
-                instant at;     /* or again, also by a core before this one; 0: not known */
-                bool adopted;   /* by a core before this one */
-                uint8_t served; /* which of its checks have been up since: a bit for each */
-                uint8_t down;   /* likewise, those whose failure an alert has told, and not yet its end */
-                bool missed;    /* the same of the group itself */
-                struct api_reply *restart; /* to a `haven restart` that is in progress, or NULL */
+                /* Time of the last start or restart, possibly by an earlier haven-core; 0 if unknown. */
+                instant at;
+                bool adopted;   /* the group was started by an earlier haven-core */
+                uint8_t served; /* bit i: check i has passed since the start */
+                uint8_t down;   /* bit i: an alert has reported check i as down, and not yet as up */
+                bool missed;    /* an alert has reported the group as down, and not yet as up */
+                /* The client that waits for `haven restart GROUP RESOURCE`, or NULL. */
+                struct api_reply *restart;
         } started[GROUPS_MAX];
         struct journal *journal;
-        bool journal_lost; /* its newest event could not be written */
+        bool journal_lost; /* the latest event could not be written to the journal */
         struct api *api;
-        struct api *looks; /* for those who may look; NULL: it could not be had */
+        struct api *looks; /* the read-only socket; NULL if it could not be opened */
         struct names *names;
         struct takeovers *takeovers;
-        struct web_way *web; /* NULL: there has been no web section */
-        uint32_t shown;      /* core_view_turn(): a digest of what those who watch have seen */
+        struct web_way *web; /* NULL until a `web` section is configured */
+        uint32_t shown;      /* digest of the status that clients were last notified of */
 
         uv_timer_t timer;
         uv_timer_t stop_timer; /* runs during a shutdown */
@@ -122,212 +141,250 @@ struct core {
         struct writer *writer;
         uv_timer_t save_timer;
         bool saving;
-        int save_error;       /* negative errno of the last try; 0: it could be written */
-        uint32_t save_serial; /* of what is being written */
+        int save_error;       /* result of the last write: 0 or a negative errno */
+        uint32_t save_serial; /* serial number of the state that is being written */
 
-        char gate_text[TAKEOVER_REASON]; /* why it could not be had; "" */
+        char gate_text[TAKEOVER_REASON]; /* why the eBPF lease filter is unavailable, or "" */
         struct protections protections;
 
-        struct disk *disk;     /* NULL: the arbiter is another */
-        struct child *pill;    /* haven-pill; NULL: none runs */
-        int pill_socket;       /* to it; -1: none */
-        instant pill_due;      /* when it is started again */
-        char pill_device[256]; /* that it reads */
+        struct disk *disk;     /* NULL unless the arbiter is `disk` */
+        struct child *pill;    /* haven-pill, or NULL if it is not running */
+        int pill_socket;       /* socket to haven-pill, or -1 */
+        instant pill_due;      /* earliest time to restart haven-pill */
+        char pill_device[256]; /* the device that haven-pill reads */
         struct disk_keys pill_keys;
-        bool founds;                 /* our state is from before the cluster: the file numbers us */
-        struct witness_way *witness; /* NULL: the arbiter is another */
-        struct etcd_way *etcd;       /* likewise */
+        /* This node has a valid state, but has not joined a cluster yet. Its index therefore comes from the
+         * configuration file. */
+        bool founds;
+        struct witness_way *witness; /* NULL unless the arbiter is `witness` */
+        struct etcd_way *etcd;       /* NULL unless the arbiter is `etcd` */
         bool pinging;
-        instant arbiter_answered; /* LONG_AGO: not yet */
+        instant arbiter_answered; /* time of the last reply; INSTANT_LONG_AGO: none yet */
         char arbiter_text[208];
         struct core_mismatch mismatch[NODES_MAX];
 
         uint32_t next_order;
         struct core_order order[CORE_ORDERS_MAX];
 
-        struct reload *reload; /* NULL: there has been none */
-        struct config *before; /* reload --confirm: what we go back to; else NULL */
-        instant before_at;     /* when */
-        bool taken_back;       /* this core has begun with it: its time was over */
+        struct reload *reload; /* NULL until the first reload */
+        struct config *before; /* configuration that `haven reload --confirm` reverts to, or NULL */
+        instant before_at;     /* deadline for `haven confirm` */
+        bool taken_back;       /* this process started with the reverted configuration */
         uv_timer_t confirm;
-        uv_timer_t door;          /* door.c: when it is looked at next, */
-        int door_error;           /* and what was said of it: 0, or a negative errno */
-        int looks_error;          /* likewise, of the socket by which nobody orders */
-        struct page_writer *page; /* NULL: it could not be made */
-        int page_error;           /* that was told of; 0: none */
+        uv_timer_t door;          /* periodic check that the files in the run directory exist */
+        int door_error;           /* last result of recreating `api`: 0 or a negative errno */
+        int looks_error;          /* last result of recreating `looks` */
+        struct page_writer *page; /* the status file; NULL if it could not be created */
+        int page_error;           /* last logged error of the status file, or 0 */
         struct runs *runs;
-        struct held *held; /* held.c; NULL: it could not be had */
+        struct held *held; /* event loop latency (held.c); NULL if it cannot be measured */
         struct locks *locks;
         struct api_reply *detach_reply; /* to a `haven detach` that is in progress, or NULL */
         bool exiting;
-        bool ends;         /* core_again() */
-        bool file_refused; /* before.c: to be told */
-        bool succeeded;    /* exiting, and another core goes on with what is held */
+        bool ends;         /* core_again() has scheduled the exit of this process */
+        bool file_refused; /* the configuration file was rejected; not yet reported (before.c) */
+        bool succeeded;    /* with `exiting`: a new haven-core will adopt the running resources */
 };
 
 /* turn.c */
-/* Gives the event to the brain and does what it says. The time is read here; `text` is copied. */
+/* Passes the event to the state machine and carries out the resulting actions. This function reads the clock
+ * and sets the event's time. If a turn is already in progress, the event is queued with a copy of its `text`;
+ * messages and arbiter replies must not be queued. */
 void core_event(struct core *core, const struct cluster_event *event);
-/* Once, before the loop: the brain learns what the core before this one has left. */
+/* Initializes the state machine from the state file and from what the previous haven-core left in shared
+ * memory. Called once, before the event loop starts. */
 void core_begin(struct core *core);
 
 /* group.c */
-/* In the ledger, for all actions of a turn before the first is carried out. At the lease's end the supervisor waits 20 ms for
- * it and then lets go of everything by itself; many addresses take longer to remove. */
+/* Marks a group and its addresses as being released in shared memory, if the action stops the group. Must be
+ * called for all actions of a step before the first one is carried out. When the lease expires, the
+ * supervisor waits only 20 ms for this mark before it releases everything by force, and removing many
+ * addresses takes longer than that. */
 void core_act_begins(struct core *core, const struct cluster_action *action);
+/* Carries out one action of the state machine. */
 void core_act(struct core *core, const struct cluster_action *action);
+/* Handles a report from the engine. `user` is the struct core. */
 void core_report(void *user, const struct engine_report *report);
+/* Creates the health checker, if any check is configured and the checker does not exist yet. */
 int core_checks_open(struct core *core);
-/* Whether the ledger still has an address that the configuration no longer names. */
+/* Returns whether the shared memory lists an address that is no longer in the configuration. */
 bool core_address_forgotten(const struct core *core);
-/* After a reload: the ledger names the addresses that are held now, no others. */
+/* Updates the addresses in shared memory after a reload, so that it lists exactly those of the running
+ * groups. */
 void core_addresses_reload(struct core *core);
-/* After a reload: ends the checks that are gone, starts new and changed ones where their group runs. */
+/* Applies a reload to the health checks of groups. Stops the checks that were removed, and starts new and
+ * changed ones if their group runs on this node. */
 void core_checks_reload(struct core *core, const struct config *old);
-/* Removes floating addresses that an earlier run left in the kernel. */
+/* Removes virtual IPs that an earlier run of havend left in the kernel. */
 void core_clear_leftovers(struct core *core);
 /* Restarts the group's checks that are down, so that a failure which was ignored is reported again. */
 void core_checks_repeat_failed(struct core *core, int group);
 
 /* mirror.c */
+/* Tells the engine which node each mirror must replicate from. */
 void core_mirrors_turn(struct core *core);
-/* group.c: tells the state machine when a group that others restart with begins or ends a restart on this node. */
+/* Reports to the state machine when a group begins or ends a restart on this node, if other groups must be
+ * restarted with it. Defined in group.c. */
 void core_restarts_turn(struct core *core);
 
 /* copies.c */
+/* Derives the databases' shared secret from the cluster key. */
 void core_copies_keys(struct core *core, const struct keyring *keys);
-/* After each step, before what follows from it is done. */
+/* Passes the desired replication state to each database. Called after each step of the state machine, before
+ * its actions are carried out. */
 void core_copies_turn(struct core *core);
-/* A group's database has said how it is. */
+/* Forwards the latest report of the group's database to the state machine. */
 void core_copy_said(struct core *core, int group);
 void core_copies_view(const struct core *core, int group, struct view_group *ret_group);
-/* A digest of what people watch of them. */
+/* Returns a digest of the replicas' roles and of the synchronous set, to detect changes in the status. */
 uint32_t core_copies_digest(const struct core *core, int group);
-/* A database that the file calls by another name than this node remembers goes on by that. */
+/* Undoes the renaming of a database in the loaded configuration, with a warning, if this node has recorded
+ * the data under the old name. */
 void core_copies_recall(struct core *core);
-/* Of each database that counts here a line, "GROUP KIND NAME DATA". To be freed. */
+/* Returns a line "GROUP KIND NAME DATA" for each local database whose data has haven's marker. The caller
+ * frees the result. */
 char *core_copies_names(const struct core *core);
-/* Whether each of them has its name in that file, too; `to` gets which has not. */
+/* Returns whether `fresh` keeps the name of every database in `names`, which comes from core_copies_names().
+ * Prints a message to `to` for each renamed database. */
 bool core_copies_keep_names(const char *names, const struct config *fresh, FILE *to);
 
 /* health.c */
-/* Runs this node's own checks; after a reload, those that differ. `old`: NULL at the start. */
+/* Starts the health checks of this node. After a reload, `old` is the previous configuration, and checks that
+ * were removed are stopped. At startup, `old` is NULL. */
 void core_health_open(struct core *core, const struct config *old);
-/* False: the number is of no check of this node. */
+/* Handles a check result. Returns false if `id` is not one of this node's own health checks. */
 bool core_health_result(struct core *core, uint32_t id, const struct check_result *result);
-/* Whether nothing of this node speaks against the group's running here. */
+/* Returns whether this node is fully eligible for the group, according to all local conditions. */
 bool core_health_serves(const struct core *core, int group);
-/* Which of them is down, for people; "" none is. */
+/* Describes the first of this node's health checks that is down, or stores "" if none is. */
 void core_health_text(struct core *core, char *text, size_t size);
-/* A list of its checks. */
+/* Returns a JSON array of this node's health checks. The caller owns the reference. */
 json_t *core_health_report(const struct core *core);
-/* The engine says whether this node can serve the group. */
+/* Records whether the engine can run the group on this node, and informs the state machine. */
 void core_health_fit(struct core *core, int group, bool fit, const char *text);
-/* Whether another node that is heard has newer data of the group: it is better there. */
+/* Records whether a reachable node has newer data of the group and should therefore be preferred. */
 void core_health_lesser(struct core *core, int group, bool lesser, const char *text);
-/* The group's database says whether it has room to write here. */
+/* Records whether the group's database has run out of disk space on this node. */
 void core_health_room(struct core *core, int group, bool full);
-/* How well a group that reads another's database could do so here. */
-enum health_reading { READS_WELL, READS_OWNER /* rather elsewhere: it is written here */, READS_NOT };
+/* How suitable this node is for a group that reads another group's database (setting `reads`). READS_WELL:
+ * the local replica is readable. READS_OWNER: this node is the primary, so other nodes are preferred.
+ * READS_NOT: the local replica is unreadable or lags too much. */
+enum health_reading { READS_WELL, READS_OWNER, READS_NOT };
 enum health_reading core_health_reading(const struct core *core, int group);
+/* Sets the value that core_health_reading() returns, and informs the state machine if it has changed. */
 void core_health_read(struct core *core, int group, enum health_reading is, const char *text);
 
-/* reading.c: judges that for all groups; when a database has said how it is, and after a reload. */
+/* Evaluates enum health_reading for all groups. Called after a report from a database and after a reload.
+ * Defined in reading.c. */
 void core_reading_look(struct core *core);
 
 /* notify.c */
-/* After each turn: calls `notify` of groups in which this node has another part than it was told last. */
+/* Runs the `notify` program of each group for which this node's role has changed since the last call of that
+ * program. */
 void core_notify_turn(struct core *core);
-/* This node exits: the last calls. True: `left` comes when they have ended, or after some seconds. */
+/* Makes the final `notify` calls before this node leaves the cluster. If the result is true, `left` is called
+ * when the programs have exited, or after 5 s at the latest. If it is false, no program is running and `left`
+ * is not called. */
 bool core_notify_leave(struct core *core, void (*left)(struct core *core));
 
 /* watch.c */
 int core_watch_open(struct core *core);
 void core_watch_close(struct core *core);
-/* After a reload: what is here too goes on. 0 or -ENOMEM. */
+/* Applies a reload. Watches that still exist keep their state. Returns 0 or -ENOMEM. */
 int core_watch_reload(struct core *core);
-/* After each turn: which watches run here, and who tells. */
+/* Decides which watches run on this node, and whether this node delivers the alerts. */
 void core_watch_turn(struct core *core);
-/* Of a check whose number has WATCH_CHECKS in it. */
+/* Handles the result of a check whose ID has the bit WATCH_CHECKS. */
 void core_watch_result(struct core *core, uint32_t id, const struct check_result *result);
-/* Hooks of the transport. */
+/* Write and read the replicated alert state that is attached to a heartbeat. Called by core_post() and
+ * core_post_heard(). */
 size_t core_watch_post(void *user, int node, uint8_t *bytes, size_t size);
 void core_watch_heard(void *user, int node, const uint8_t *bytes, size_t n);
-/* Tells whoever wants it: one bit of enum alert_on, about a node or a group. */
+/* Queues a notification about a node or a group for every alert that subscribes to it. `on` is one bit of
+ * enum alert_on. */
 void core_watch_raise(struct core *core, unsigned on, const char *kind, const char *subject,
                       const char *text);
 
 /* watch_view.c */
 void core_watch_view(const struct core *core, struct view *ret_view);
+/* Returns the JSON for `haven checks`. The caller owns the reference. */
 json_t *core_watch_report(void *user);
-/* Carries out ack, silence, disable and enable; answers `reply`. */
+/* Carries out the commands ack, silence, disable and enable, and answers `reply`. */
 void core_watch_order(struct core *core, const struct request *c, struct api_reply *reply);
 
 /* gather.c */
 int core_gather_open(struct core *core);
-/* When the transport is closed; the loop must run once more. */
+/* Must be called after the transport has been closed. The event loop must run once more afterwards. */
 void core_gather_close(struct core *core);
-/* The last `count` events of all nodes that can be reached; answers `reply`. */
+/* Collects the last `count` events of all reachable nodes, and then answers `reply`. */
 void core_gather(void *user, int count, struct api_reply *reply);
-/* Hooks of the transport: the board's posts and those of gather.c. */
+/* Transport callbacks for the data that is attached to heartbeats. core_post() writes at most `size` bytes
+ * for `node` and returns their number. core_post_heard() dispatches received data. */
 size_t core_post(void *user, int node, uint8_t *bytes, size_t size);
 void core_post_heard(void *user, int node, const uint8_t *bytes, size_t n);
 
 /* watch_drill.c */
-/* Carries out a step of `haven drill`; answers `reply`. */
+/* Carries out one step of `haven drill`, and answers `reply`. */
 void core_drill(struct core *core, const struct request *c, struct api_reply *reply);
-/* Whether a drill makes this node unfit for the group of that id. */
+/* Returns whether a drill makes this node ineligible for the group with this ID. */
 bool core_drills(const struct core *core, uint32_t group);
-/* Tells the brain whether this node is fit for the group, by all that it knows. */
+/* Reports this node's current eligibility for the group to the state machine, with `text` as the reason.
+ * Defined in health.c. */
 void core_health_tell(struct core *core, int group, const char *text);
-/* After each turn: goes on with it. */
+/* Advances the running drill, if there is one. */
 void core_drill_turn(struct core *core);
-/* The last drill of the group, if there was one. */
+/* Fills in the result of the group's last drill, if there was one. */
 void core_drill_view(const struct core *core, const char *group, struct view_drill *ret_drill);
 
 /* restart_resource.c */
 void core_restart_resource(struct core *core, const struct request *c, struct api_reply *reply);
-/* Sends the response if the report ends such a restart. */
+/* Answers the client of core_restart_resource() if the engine's report ends the restart. */
 void core_restart_resource_report(struct core *core, const struct engine_report *report);
 
 /* watch_since.c */
-/* After each turn: notes what has started here. */
+/* Records the start time of each group that has started on this node. */
 void core_since_turn(struct core *core);
-/* When the node started the group under that epoch, UTC in microseconds; 0: nobody knows. */
+/* Returns when the node started the group in this epoch, as UTC in microseconds, or 0 if the time is
+ * unknown. */
 int64_t core_since(const struct core *core, int group, int node, struct epoch epoch);
 
 /* watch_reason.c */
-/* Maintenance has been ordered on or off here: tells everybody by whom, and why. */
+/* Records who has turned maintenance on or off from this node, and why. The record is replicated to all
+ * nodes. */
 void core_maintenance_ordered(struct core *core, const struct request *c);
 void core_maintenance_view(const struct core *core, struct view *ret_view);
 
 /* arbiter_fence.c */
 int core_arbiter_fence_open(struct core *core);
 void core_arbiter_fence_ask(struct core *core, const struct arbiter_question *q);
-/* A powering off has ended; a person says that the node is off. */
+/* Reports the result of fencing a node to the fence arbiter. `asked` is as in fencer_end_fn. */
 void core_arbiter_fenced(struct core *core, int node, bool off, instant asked);
+/* Tells the fence arbiter that an operator has declared the node to be off. */
 void core_arbiter_confirmed(struct core *core, int node);
 
 /* fence.c */
 int core_fence_open(struct core *core);
-/* Powers it off; the brain is told the end. */
+/* Starts to fence the node. The state machine receives the result as CLUSTER_EV_FENCED. */
 void core_fence(struct core *core, int node);
-/* Wants the watchdog armed when that is right, and tells the brain when it is. */
+/* Asks the supervisor to arm the watchdog as soon as that is safe, and reports changes of the watchdog's
+ * state to the state machine. */
 void core_watchdog(struct core *core);
-/* For the status; "" without one. */
+/* Describes the watchdog for the status, and returns `text`. The string is empty if no watchdog is
+ * configured. */
 const char *core_watchdog_text(struct core *core, char text[static VIEW_WATCHDOG]);
-/* Resets this node if the group's configuration wants that. */
+/* Handles a group that has failed to stop: requests a reset of this machine if the group has `on-stop-failure
+ * = reset`. */
 void core_stop_failed(struct core *core, int group);
 
 /* arbiter.c */
+/* Sends todo.question to the configured arbiter. The reply arrives as CLUSTER_EV_ARBITER. */
 void core_ask_arbiter(struct core *core);
-/* Describes a response of a strong arbiter; the caller puts the arbiter's name before it. */
+/* Describes a response of a strong arbiter. The caller puts the arbiter's name before the returned string. */
 const char *core_arbiter_result(enum arbiter_ask ask, bool yes, bool lost, bool older);
-/* What the arbiter said last, for people. */
+/* Stores a description of the arbiter's latest response for the status. */
 void core_arbiter_said(struct core *core, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 /* arbiter_witness.c */
-/* 0, or a negative errno. */
 int core_arbiter_witness_open(struct core *core, const struct keyring *keys);
 void core_arbiter_witness_ask(struct core *core, const struct arbiter_question *q);
 void core_arbiter_witness_keys(struct core *core, const struct keyring *keys);
@@ -337,83 +394,98 @@ void core_arbiter_witness_close(struct core *core);
 int core_arbiter_etcd_open(struct core *core);
 void core_arbiter_etcd_ask(struct core *core, const struct arbiter_question *q);
 void core_arbiter_etcd_close(struct core *core);
-/* Whether it could give a vote, asked once and waited for: by a core that is only tried. Else `why` says why not. */
+/* Size of the message buffer of core_arbiter_etcd_votes(). */
 #define ETCD_TEXT 160
+/* Tests whether etcd could give a vote, and blocks until the answer arrives. Only for the trial run of `haven
+ * restart`. If the result is false, `why` has the reason. */
 bool core_arbiter_etcd_votes(struct core *core, char why[static ETCD_TEXT]);
 
 /* gate.c */
-/* Which lease gate is ours. */
+/* Returns the ID that distinguishes this havend's eBPF lease filter from those of other instances on the
+ * machine. */
 uint32_t core_gate_instance(const struct core *core);
-/* Puts the lease gate in place, or away, as the configuration wants it. What an earlier run left in the
- * kernel must be gone by then. */
+/* Installs or removes the eBPF lease filter, according to the setting `gate`. Addresses that an earlier run
+ * left in the kernel must have been removed first. */
 void core_gate_open(struct core *core);
 void core_gate_view(const struct core *core, struct view *ret_view);
 
 /* arbiter_disk.c */
-/* 0, or a negative errno. */
 int core_arbiter_disk_open(struct core *core, const struct keyring *keys);
 void core_arbiter_disk_ask(struct core *core, const struct arbiter_question *q);
 void core_arbiter_disk_keys(struct core *core, const struct keyring *keys);
-/* Those that seal what is written on a shared disk; the caller wipes them. */
+/* Derives the keys that protect the records on a shared disk. The caller must wipe them. */
 void core_disk_keys(const struct core *core, const struct keyring *keys, struct disk_keys *ret_keys);
-/* What it answered last, and how the disk does. */
+/* Describes the disk arbiter's latest reply and the state of the disk. */
 void core_arbiter_disk_view(const struct core *core, char *text, size_t size);
-/* Whether our number is ours for certain: what is written under it on a disk cannot be another's. */
+/* Returns whether this node's index is final. Only then can the node write to its slot on a shared disk
+ * without overwriting the slot of another node. */
 bool core_numbered(const struct core *core);
 
-/* pill.c: poison pills, given and taken */
+/* pill.c: sending and receiving poison pills */
 int core_pill_open(struct core *core, const struct keyring *keys);
-/* The fencer is there: what it needs to give one. */
+/* Gives the fencer, if it exists yet, the program and the keys that it needs to write poison pills. */
 void core_pill_tell(struct core *core);
 void core_pill_close(struct core *core);
 void core_pill_keys(struct core *core, const struct keyring *keys);
-/* Each turn: haven-pill runs where the configuration wants it. */
+/* Starts, stops or restarts haven-pill as the configuration requires, and reports a received pill. */
 void core_pill_turn(struct core *core);
 
 /* mismatch.c */
-/* Records that the node's packets are rejected. */
+/* Records that the node's packets are rejected, and logs an event if the cause is a wrong key or cluster
+ * name. */
 void core_mismatch_record(struct core *core, int node, enum packet_refusal why);
 /* Replaces the reason of an offline node if its heartbeats arrive with the wrong key or cluster name. */
 void core_mismatch_explain(const struct core *core, int node, instant now, struct state_reason *reason);
 
 /* history.c */
+/* Publishes an event of the state machine, as core_tell() does. */
 void core_note(struct core *core, const struct note *note);
+/* Writes an event to the log and the journal, and sends it to subscribed clients. `alert` is the bit of enum
+ * alert_on to raise, or 0 for no alert. */
 void core_tell(struct core *core, const char *kind, enum code code, const char *subject, unsigned alert,
                const char *text);
 
 /* state.c */
+/* Starts to write the state file in a worker thread. Does nothing while a write is in progress. */
 void core_save(struct core *core);
-/* Though nothing is new: to know that it can be. */
+/* Schedules a write of the state file even if nothing has changed, to verify that the file is writable. */
 void core_save_soon(struct core *core);
+/* Handles the end of a write. This is the writer's callback. */
 void core_saved(void *user, int error);
-/* What the state file says, if it is there and ours; else a node without a vote, and the log has why. */
+/* Reads the state file into `ret_start`. If the file is missing, damaged or belongs to another node, logs the
+ * reason and returns the state of a node without a vote. */
 void core_load(struct core *core, struct cluster_start *ret_start);
-/* Whether this release understands what stands in the state (rules.md rule 27); if not, standard error says so. */
+/* Returns whether this release supports the feature level of the state (docs/rules.md, rule 27). If not,
+ * prints the reason to standard error. */
 bool core_understands(const struct state *state);
 
 /* settings.c */
 void core_settings_make(const struct config *config, int self, struct cluster_settings *ret_settings);
 
 /* restart.c */
-/* An operator wants havend restarted with nothing stopped: the program in its place is tried, then the
- * supervisor becomes it. Answers `reply`. */
+/* Handles `haven restart`, which replaces havend without stopping any resource. Starts a trial run of the
+ * installed executable, and asks the supervisor to execute it if the trial succeeds. Answers `reply`. */
 void core_restart(struct core *core, struct api_reply *reply);
-/* In the program that is tried: whether it could serve with this configuration and state. An exit status. */
+/* Performs the trial run in the newly installed haven-core: tests whether it could continue with this
+ * configuration and state. Returns an exit status. */
 int core_rehearse(struct core *core);
 
 /* before.c */
-/* Once the ledger is known: goes on with the configuration before, where the file cannot name what runs. */
+/* Switches to the saved configuration if the configuration file does not match the running groups, or if an
+ * unconfirmed reload has expired. Called at startup, after the shared memory has been mapped. */
 void core_before_choose(struct core *core);
+/* Records an event if core_before_choose() has rejected the configuration file. */
 void core_before_tell(struct core *core);
-/* What is in force from now on, for the core that follows. */
+/* Saves the configuration that is in effect, for the next haven-core. */
 void core_before_keep(struct core *core);
 /* All groups have stopped, so the next havend may start with any configuration. */
 void core_before_forget(const struct core *core);
 
 /* view.c */
 void core_view(void *user, struct view *ret_view);
-/* After each turn: who watches sees at once what is another now, also on other nodes. */
+/* Notifies subscribed clients as soon as the status of this node or of any other node has changed. */
 void core_view_turn(struct core *core);
+/* Writes the text of `haven explain GROUP`. Returns 0, or -ENOENT with a message in `text`. */
 int core_explain(void *user, const char *group, char *text, size_t size);
 
 /* lvs.c */
@@ -421,68 +493,85 @@ json_t *core_lvs(void *user);
 void core_drain(struct core *core, const struct request *c, struct api_reply *reply);
 
 /* command.c */
-/* Index of what an operator has typed, or -ENOENT: then the text says so, and what may have been meant. */
+/* Returns the index of the named group, or -ENOENT with a message in `text` that may suggest a similar
+ * name. */
 int core_find_group(const struct core *core, const char *name, char *text, size_t size);
 /* Returns the index of the resource in the group, or -ENOENT with a message in `text`. */
 int core_find_resource(const struct core *core, int group, const char *name, char *text, size_t size);
-/* Whether the resource can be restarted, or be in maintenance, without the rest of its group. */
+/* Returns whether the resource can be restarted, or be in maintenance, without the rest of its group. */
 bool core_resource_is_separable(const struct config_resource *r);
+/* Like core_find_group(), but for a node. */
 int core_find_node(const struct core *core, const char *name, char *text, size_t size);
+/* Carries out a command from the control socket. `reply` is answered either immediately or when the command
+ * has completed. */
 void core_command(void *user, const struct request *command, struct api_reply *reply);
+/* Answers the client whose command the state machine has completed. */
 void core_order_done(struct core *core, const struct order_done *done);
 
 /* reload.c */
-/* Ends this core when what it just said has been heard; the next one adopts what runs. */
+/* Makes this process exit after 20 ms, so that pending responses and messages are sent first. The supervisor
+ * then starts a new haven-core, which adopts the running resources. `why` is logged. */
 void core_again(struct core *core, const char *why);
-/* Has the file read again, beside the loop, and then changes what differs. Answers `reply` with what changed,
- * or why nothing did; NULL: the log is told. With `confirm`, goes back by itself unless core_confirm() comes
- * within it. */
+/* Reads the configuration file in a worker thread, and then applies the differences. Answers `reply` with the
+ * changes, or with the reason why nothing was changed; if `reply` is NULL, the answer is logged. If `confirm`
+ * is not zero, the reload is reverted unless core_confirm() is called within that time. */
 void core_reload(struct core *core, span confirm, struct api_reply *reply);
-/* Before the end. What is being read is waited for by nobody. */
+/* Fails all pending reloads at shutdown. Does not wait for a read that is in progress. */
 void core_reload_close(struct core *core);
-/* Takes ownership of `fresh`; returns the old generation, or NULL when nothing was changed: `to` (or NULL) gets why.
- * `confirm`: as core_confirm_note() takes it; NULL: it is the one that comes back. */
+/* Makes `fresh` the configuration in effect. On success, takes ownership of `fresh` and returns the previous
+ * configuration. Otherwise changes nothing, prints the reason to `to` unless that is NULL, and returns NULL.
+ * `confirm` points to the argument for core_confirm_note(), or is NULL if this call reverts an unconfirmed
+ * reload. */
 struct config *core_put_in_place(struct core *core, struct config *fresh, const span *confirm, FILE *to);
-/* Numbers its nodes as those of the running brain are. 0 or a negative errno. */
+/* Renumbers the nodes of `fresh` to match the running state machine. Returns 0 or a negative errno. */
 int core_number_alike(const struct core *core, struct config *fresh);
 
 /* confirm.c */
-/* Another configuration comes into force. `old` comes back after that time unless core_confirm() comes first; zero: for good,
- * unless an older one is to come back already. Written down before anything follows the new one, which may cost this core
- * its life. */
+/* Records that `old` is being replaced. If `confirm` is not zero, `old` is restored after that time unless
+ * core_confirm() is called first. If it is zero, the change is permanent. In both cases, a revert that is
+ * already pending stays in effect.
+ *
+ * Must be called before any module uses the new configuration, because applying it may terminate this
+ * process. */
 void core_confirm_note(struct core *core, struct config *old, span confirm);
-/* It is in force. Takes ownership of `old`; what to answer. */
+/* Completes a successful reload, and starts the timer for the revert if there is one. Takes ownership of
+ * `old`. Returns the response for the client. */
 const char *core_confirm_reloaded(struct core *core, struct config *old);
-/* -ENOENT: nothing waits for it. */
+/* Makes the unconfirmed reload permanent. Returns 0, or -ENOENT if no reload is waiting for confirmation. */
 int core_confirm(struct core *core);
-/* Whether the file was taken back, or is to be by now; `path` gets the configuration in its place. */
+/* Returns whether the configuration file has been reverted, or is overdue to be reverted. If so, `path` names
+ * the saved configuration that replaces it. */
 bool core_confirm_is_over(const struct core *core, char path[static PATH_SIZE]);
-/* At the start: what the core before this one waited for is waited for still. */
+/* Resumes the wait for `haven confirm` that the previous haven-core had begun. Called at startup. */
 void core_confirm_go_on(struct core *core);
 
-/* door.c: the control socket. 0, or a negative errno, which has been logged. */
+/* door.c: the control sockets */
+/* Opens the control socket and the read-only socket. Logs any error. */
 int core_door_open(struct core *core);
-/* After a reload: others may come in. */
+/* Updates the permissions of the control socket after a reload, which may have changed the operators. */
 void core_door_reload(struct core *core);
 void core_door_close(struct core *core);
 
 /* files_difference.c */
 struct fresh;
-/* What has changed in the files of ldirectord that directors follow; a line each. `ret_wrong`: one of them
- * cannot be taken, and why is told. */
+/* Returns whether any ldirectord configuration file of a director has changed, and prints one line for each
+ * change to `to`. Sets *ret_wrong, and prints the reason, if a file is unusable. */
 bool core_files_difference(const struct core *core, const struct fresh *fresh, FILE *to, bool *ret_wrong);
 
 /* access.c */
 void core_access_open(struct core *core);
+/* Returns the rights of a client of the control sockets. */
 enum api_right core_access(void *user, const struct peer *who);
 bool core_may_lock(const struct core *core, const struct peer *who);
-/* An order is on record before it is carried out. */
+/* Records a command and its user in the event log. Called before the command is carried out. */
 void core_access_tell(struct core *core, const struct request *r, const struct peer *by);
 
-/* foresee.c: the answer to `foresee`, a new reference; or why not. */
+/* foresee.c */
+/* Answers the simulation request `foresee`. Returns 0 with a JSON array in *ret_cases, which the caller owns,
+ * or a negative errno with a message in `text`. */
 int core_foresee(void *user, const struct request *r, char *text, size_t size, json_t **ret_cases);
-/* What runs now and would run nowhere after one of so many `failures` of nodes, or after two: "if alpha fails, web stops";
- * "": all of it goes on. */
+/* Describes which running groups would stop if up to `failures` nodes failed, for example "if alpha fails,
+ * web stops". At most two failures are simulated. Stores "" if no group would stop. */
 void core_foresee_stops(const struct core *core, int failures, char *text, size_t size);
 
 /* takeovers.c */
@@ -491,56 +580,61 @@ void core_takeovers_view(const struct core *core, uint32_t group, struct view_ta
 void core_takeovers_close(struct core *core);
 
 /* web.c */
-/* Each turn: haven-web runs where the configuration wants it. */
+/* Starts, stops or replaces haven-web as the configuration requires. */
 void core_web_turn(struct core *core);
 void core_web_close(struct core *core);
-/* Whether that process is it. */
+/* Returns whether the process is haven-web, or a replaced haven-web that may still be serving. */
 bool core_web_is(const struct core *core, pid_t pid);
 
-/* page.c */
+/* page.c: the memory-mapped status file */
 void core_page_open(struct core *core);
+/* Unmaps the status file. With `nothing_held`, first marks its contents as expired. */
 void core_page_close(struct core *core, bool nothing_held);
-/* Somebody may have deleted it: then there is another. */
+/* Recreates the status file if it has been deleted. */
 void core_page_look(struct core *core);
-/* With the ledger, before anything is begun: what is to be stopped is shown as leaving first. */
+/* Updates the status file. Called together with the update of the shared memory and before any action is
+ * carried out, so that readers see a group as leaving before it is stopped. */
 void core_page_write(struct core *core);
-/* The core means to wake again by then. */
+/* Publishes the time by which the event loop will run again. */
 void core_page_awake(struct core *core, instant due);
 
 /* started.c */
+/* Reads the start times that the previous haven-core has saved. */
 void core_started_recall(struct core *core);
-/* The group has just been started, or something of it again. */
+/* Records that the group has just been started, or that one of its resources has been restarted. */
 void core_started(struct core *core, int group);
-/* Groups have other numbers in another file. */
+/* Reorders core->started after a reload, which can change the indices of groups. */
 void core_started_renumber(struct core *core, const struct config *old);
-/* Nobody has listened yet since it was started, as the check saw, and it still has time for that. */
+/* Returns whether a refused connection of this check must be ignored: the check has not passed since the
+ * group started, and the start timeout has not expired yet. */
 bool core_started_listens_later(const struct core *core, int group, int check);
 
 /* runs.c */
 int core_runs_open(struct core *core);
 bool core_runs_any(const struct core *core, int group);
 void core_runs_close(struct core *core);
-/* As core_page_look(). */
+/* Recreates the file RUNS_FILE if it has been deleted. */
 void core_runs_look(struct core *core);
-/* Stops the group, once what `haven run` runs with it has ended. */
+/* Stops the group as soon as its `haven run` commands have exited, or when the lease expires. */
 void core_runs_stop(struct core *core, int group);
 
 /* locks.c */
 int core_locks_open(struct core *core);
 void core_locks_close(struct core *core);
-/* As core_page_look(). */
+/* Recreates the lock socket if it has been deleted. */
 void core_locks_look(struct core *core);
-/* What is to be done with a lock. */
+/* Carries out an action of the state machine that concerns a lock. */
 void core_locks_act(struct core *core, const struct cluster_action *action);
-/* After each turn: who waits for one learns who has it. */
+/* Notifies each waiting client when the holder of its lock has changed. */
 void core_locks_turn(struct core *core);
-/* Whether its program has been told that it is over, though others may not have it yet. */
+/* Returns whether the lock has been revoked from its program. The lock may not be available to other programs
+ * yet. */
 bool core_lock_is_away(const struct core *core, uint32_t id);
 
 /* locks_room.c */
-/* Whether the configuration could come into force beside the locks that programs use; if not, `to` (or NULL) gets why, with
- * the file's line. */
+/* Returns whether `fresh` is compatible with the locks that are in use. If not, prints the reason with its
+ * file and line to `to`, unless that is NULL. */
 bool core_locks_leave_room(const struct core *core, const struct config *fresh, FILE *to);
 
-/* notes.c: for the engine. */
+/* notes.c: the callbacks with which the engine shares the state of promotable OCF agents between nodes. */
 extern const struct engine_notes core_notes;

@@ -1,5 +1,8 @@
-/* A call to another node is repeated in heartbeats until its answer arrives (docs/protocol.md). The node that has the server passes
- * each call to haven-data once, and answers from haven-data's latest report (data/call.h). */
+/* Carries out `haven database` commands on the node that they address.
+ *
+ * A call to another node is repeated in heartbeats until its answer arrives (docs/protocol.md). The node that
+ * runs the database server passes each call to haven-data only once, and answers from haven-data's latest
+ * report (data/call.h). */
 #include "core/database.h"
 
 #include "base/text.h"
@@ -12,21 +15,25 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define CALLS_MAX   8
-#define POLL_MS     20
-#define EXPIRY      span_s(12) /* haven-data must have begun by then, */
-#define TIMEOUT     span_s(25) /* because the client is then told that the call has failed */
-#define STALE_AFTER span_s(90) /* haven-data may wait a minute for the size of the primary's data */
+#define CALLS_MAX 8
+#define POLL_MS   20
+/* haven-data must begin a call within this time, so that no call starts after its client has been told that
+ * it failed. */
+#define EXPIRY  span_s(12)
+#define TIMEOUT span_s(25) /* The client is told after this time that the call has failed. */
+/* Age at which a report from haven-data is considered outdated. haven-data may wait a minute for the size of
+ * the primary's data. */
+#define STALE_AFTER span_s(90)
 #define ANSWER_MAX  1100
 #define TEXT_MAX    400
 
 struct call {
         char group[NAME_SIZE];
-        char node[NAME_SIZE]; /* a reload can change the index of a node while its call is under way */
+        char node[NAME_SIZE]; /* A name, because a reload can change a node's index during the call. */
         struct data_call data;
 };
 
-/* A command of one of this node's clients. */
+/* A command from one of this node's clients. */
 struct command {
         struct core *core;
         struct api_reply *reply;
@@ -38,10 +45,11 @@ struct command {
 };
 
 static struct command *commands[CALLS_MAX];
-static struct call unanswered[NODES_MAX]; /* the latest call of each other node; id 0: none */
-static uint32_t passed_on[4 * CALLS_MAX]; /* the IDs of the latest calls that haven-data has received */
+static struct call unanswered[NODES_MAX]; /* latest call from each other node; ID 0: none */
+static uint32_t passed_on[4 * CALLS_MAX]; /* IDs of the latest calls that haven-data has received */
 
-/* Counted from the arrival of a call, because haven-data might be unable to receive it for a long time. */
+/* Returns the expiry time of a new call in milliseconds. The time runs from the arrival of the call, because
+ * haven-data might be unable to receive the call for a long time. */
 static uint64_t expiry(void)
 {
         return (uint64_t)instant_add(instant_now(), EXPIRY).us / 1000;
@@ -118,7 +126,8 @@ static void on_closed(uv_handle_t *handle)
         free(handle->data);
 }
 
-/* Takes over the reference to `answer`. NULL: none has arrived. */
+/* Sends the answer to the client, and ends the command. Takes ownership of `answer`, which is NULL after a
+ * timeout. */
 static void finish(struct command *c, json_t *answer)
 {
         const char *why = json_string_value(json_object_get(answer, "refusal"));
@@ -148,7 +157,7 @@ static void on_timer(uv_timer_t *timer)
                 finish(c, answer);
 }
 
-/* Returns the node that the request names, or a negative errno and the reason in `text`. */
+/* Returns the index of the node that the request addresses, or a negative errno with a message in `text`. */
 static int validate(const struct core *core, const struct request *r, char *text, size_t size)
 {
         int group = core_find_group(core, r->group, text, size);
@@ -225,7 +234,8 @@ bool core_database_write_call(int node, struct writer *w)
         for (size_t i = 0; i < CALLS_MAX; i++) {
                 const struct command *c = commands[next[node]++ % CALLS_MAX];
 
-                /* a call that arrives for the first time just before the deadline would run after its failure was reported */
+                /* Stop sending shortly before the deadline. A call that first arrived then could run after
+                 * its failure has been reported. */
                 if (!c || c->node != node || instant_reached(instant_add(instant_now(), EXPIRY), c->deadline))
                         continue;
                 put_u32(w, c->call.data.id);
@@ -283,7 +293,7 @@ bool core_database_write_answer(struct core *core, int node, struct writer *w)
         json_decref(answer);
         put_u32(w, unanswered[node].data.id);
         put_bytes(w, text, n);
-        unanswered[node].data.id = 0; /* if the answer is lost, the call is repeated */
+        unanswered[node].data.id = 0; /* If the answer is lost, the other node repeats the call. */
         return true;
 }
 

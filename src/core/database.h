@@ -1,14 +1,17 @@
-/* database.h - the socket command `database`: passes an operation to haven-data on this node or another one. */
+/* The control socket command `database`, which passes an operation to haven-data on this node or on another
+ * node. */
 #pragma once
 
 #include "base/bytes.h"
 #include "core/core.h"
 
+/* Starts the command. `reply` is answered when the result arrives, or after a timeout. */
 void core_database_command(struct core *core, const struct request *request, struct api_reply *reply);
 /* Fails the commands that are waiting for an answer. */
 void core_database_close(void);
 
-/* The parts of a heartbeat that carry calls and answers. False: there is nothing to send. */
+/* These functions write and read the calls and answers that are attached to heartbeats. A write function
+ * returns false if there is nothing to send. */
 bool core_database_write_call(int node, struct writer *w);
 bool core_database_write_answer(struct core *core, int node, struct writer *w);
 void core_database_read_call(int node, struct reader *r);

@@ -1,6 +1,8 @@
-/* The control socket is where haven(8) looks for it, as long as the core lives. Who clears RUN_DIR away while
- * havend runs would else find no way back that moves nothing. RUN_DIR is in memory: looking there waits for
- * no disk. */
+/* Opens the two control sockets of haven-core, and recreates them and the other files in the run directory if
+ * they are deleted.
+ *
+ * Without this, an operator who cleared the run directory could regain control of havend only by a restart
+ * that moves the groups. The run directory is in memory, so the periodic check never waits for a disk. */
 #include "core/core.h"
 
 #include "base/log.h"
@@ -12,7 +14,8 @@
 
 #define LOOK_EACH span_s(2)
 
-/* Who could open it without operators in the file, may order. */
+/* Returns the rights of a client of the main control socket. If no operators are configured, the socket's
+ * file permissions restrict access, so every client may give commands. */
 static enum api_right right_to_order(void *user, const struct peer *who)
 {
         const struct core *core = user;
@@ -25,7 +28,7 @@ static void order_given(void *user, const struct request *r, const struct peer *
         core_access_tell(user, r, by);
 }
 
-/* `looks`: the socket by which nobody orders. */
+/* Opens a control socket. `looks` selects the read-only socket. */
 static int open_api(struct core *core, const char *path, bool looks)
 {
         const struct api_hooks hooks = {.right = looks ? core_access : right_to_order,
@@ -52,7 +55,8 @@ void core_door_reload(struct core *core)
                 api_open_to_all(core->api, core->config->operator_count > 0);
 }
 
-/* Whether it has to be made anew, and could not be the last time for another reason. */
+/* Recreates the socket if it has been deleted. A failure is logged only if the error differs from
+ * *last_error. */
 static void look_at(struct core *core, const char *name, struct api **api, int *last_error)
 {
         char path[PATH_SIZE];
@@ -97,7 +101,7 @@ int core_door_open(struct core *core)
         error = path_join(core->options.run_dir, PATH_VIEW, path);
         if (!error)
                 error = open_api(core, path, true);
-        if (error) /* whoever orders can look */
+        if (error) /* Not fatal, because operators can read the status from the main socket. */
                 log_warning("cannot open read-only control socket %s: %s", path, strerror(-error));
         uv_timer_init(core->loop, &core->door);
         core->door.data = core;

@@ -1,5 +1,6 @@
-/* What ends a node from outside: other nodes' power by fence agents, ours by the watchdog that the supervisor
- * holds, or at once when a group does not stop. */
+/* The mechanisms with which haven-core stops a node by force. Other nodes are fenced through fence agents.
+ * This node is reset by the watchdog, which the supervisor controls, or immediately if a group fails to
+ * stop. */
 #include "core/core.h"
 
 #include "base/log.h"
@@ -13,7 +14,7 @@
 #include <string.h>
 #include <sys/eventfd.h>
 
-/* --- other nodes --- */
+/* --- Fencing other nodes --- */
 
 static void on_fenced(void *user, int node, bool off, instant asked, const char *text)
 {
@@ -63,7 +64,7 @@ void core_fence(struct core *core, int node)
                                 : strerror(-error));
 }
 
-/* --- our own --- */
+/* --- Resetting this node --- */
 
 static void wake_supervisor(struct core *core)
 {
@@ -71,8 +72,9 @@ static void wake_supervisor(struct core *core)
                 eventfd_write(core->inherited.ledger->watch_fd, 1);
 }
 
-/* Until the first core has stopped what an earlier boot may have left, nobody may feed a watchdog that others
- * may be counting on. */
+/* Returns whether no group is still being stopped. The watchdog must not be armed until the first haven-core
+ * has stopped everything that an earlier havend may have left running. Opening the device sends a keepalive,
+ * which would postpone a reset that other nodes may be relying on. */
 static bool cleared(const struct core *core)
 {
         const struct cluster_promise *p = cluster_promise(core->brain);
@@ -145,7 +147,8 @@ void core_stop_failed(struct core *core, int group)
 
         if (g->on_stop_failure != STOP_FAILURE_RESET)
                 return;
-        /* what an earlier boot left does not stop either: a reset at every start would help nobody */
+        /* A group without an epoch was left over from an earlier havend. It would fail to stop after every
+         * reboot too, so a reset would only cause a reboot loop. */
         const struct ledger_group *entry = ledger_group(core->inherited.ledger, g->id);
         if (!entry || entry->epoch_n == 0)
                 return;

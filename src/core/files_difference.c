@@ -1,4 +1,5 @@
-/* What has changed in the files of ldirectord: the configuration names them, and no more. */
+/* Reports, during a reload, what has changed in the ldirectord configuration files of directors. haven.conf
+ * contains only the names of these files, so comparing the configurations does not reveal such changes. */
 #include "core/core.h"
 #include "core/fresh.h"
 #include "director/director.h"
@@ -6,7 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* What the plan has of such files, as a table in which every server works. */
+/* Builds a table of the plan's virtual services that come from ldirectord files, as if every real server were
+ * healthy. */
 static void make_table(const struct plan *p, struct table *ret_table)
 {
         const struct virtual_service *twin;
@@ -61,7 +63,7 @@ static bool differs(const struct plan *old, const struct plan *fresh, const char
         return any;
 }
 
-/* The director of that name as it runs, or NULL. */
+/* Returns the group's running director with this name, or NULL. */
 static struct director *find(const struct core *core, int group, const char *name)
 {
         struct director *d;

@@ -1,5 +1,5 @@
-/* What would happen if a node failed, or stood by, or a group were moved: for people who are about to do it, and for those
- * who want to sleep. */
+/* Simulates what would happen if a node failed, a node went into standby, or a group were moved. Operators
+ * use the result to preview a command and to verify the cluster's redundancy. */
 #include "core/foresee.h"
 
 #include "base/text.h"
@@ -29,7 +29,7 @@ bool core_has_quorum_without(const struct core *core, uint8_t node, instant now)
         return s.votes - counts >= s.needed;
 }
 
-/* Data that a silent node may still write is given to nobody else (rule 15). */
+/* Exclusive data that an unreachable node might still write is not handed to another node (rule 15). */
 bool core_stays_blocked(const struct core *core, const struct cluster_group *g, uint8_t node, bool can_fence)
 {
         bool weak = cluster_arbiter(core->brain) == CLUSTER_ARBITER_WEAK;
@@ -46,7 +46,8 @@ static uint8_t owner_of(const struct core *core, int group)
         return a ? a->owner : NODE_NONE;
 }
 
-/* `lost`: nodes that fail. */
+/* Returns the node on which the group would run, or NODE_NONE, with the reason in *ret_why. `lost` has a bit
+ * for each node that fails. */
 static uint8_t goes_to(const struct core *core, const struct placement *to, int group, uint64_t lost,
                        const char **ret_why)
 {
@@ -64,7 +65,8 @@ static json_t *moves_json(const struct core *core, const struct placement *to, u
 {
         json_t *moves = json_array();
 
-        for (int g = 0; g < (int)core->config->group_count; g++) { /* locks are behind them */
+        /* Locks have the higher indices and are skipped. */
+        for (int g = 0; g < (int)core->config->group_count; g++) {
                 const struct cluster_group *group = &core->settings->group[g];
                 const char *why = "the quorum would be lost";
                 uint8_t from = owner_of(core, g),
@@ -145,9 +147,10 @@ int core_foresee(void *user, const struct request *r, char *text, size_t size, j
         return 0;
 }
 
-/* --- what the next failures stop, though a majority is left --- */
+/* --- Groups that further failures would stop, although a quorum remains --- */
 
-/* Groups that run on nodes of `lost` and would run nowhere without these. `ret_next`: where the others go. */
+/* Returns the groups that run on the nodes in `lost` and could not run anywhere without them. Stores in
+ * *ret_next the nodes that would take over the remaining groups of the lost nodes. */
 static uint64_t stopped_without(const struct core *core, uint64_t lost, uint64_t *ret_next)
 {
         const struct what_if what = {.lost = lost, .group = CLUSTER_GROUPS_MAX};
@@ -197,7 +200,8 @@ void core_foresee_stops(const struct core *core, int failures, char *text, size_
         text[0] = '\0';
         for (int g = 0; g < (int)core->config->group_count; g++) {
                 uint8_t owner = owner_of(core, g);
-                if (owner != NODE_NONE && is_there(core, owner, now)) /* others have failed already */
+                /* An offline owner has already failed. */
+                if (owner != NODE_NONE && is_there(core, owner, now))
                         owners |= 1ULL << owner;
         }
         for (uint8_t i = 0; failures > 0 && i < nodes; i++)

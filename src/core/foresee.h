@@ -1,14 +1,16 @@
-/* foresee.h - what the failure of a node would do to the quorum and to the groups. */
+/* Predicts how the failure of a node would affect the quorum and the groups. */
 #pragma once
 
 #include "core/core.h"
 
 /* foresee.c */
-/* Whether the other nodes and the arbiter would still have a quorum. */
+/* Returns whether the other nodes and the arbiter would still have a quorum without `node`. */
 bool core_has_quorum_without(const struct core *core, uint8_t node, instant now);
-/* Whether the group would stay blocked after the node failed, because nothing could prove that the node has stopped. */
+/* Returns whether the group would stay blocked after the node failed, because nothing could prove that the
+ * node has stopped. If `can_fence` is false, fence devices are assumed not to work. */
 bool core_stays_blocked(const struct core *core, const struct cluster_group *g, uint8_t node, bool can_fence);
 
 /* survives.c */
-/* Fills in each group's survival, and corrects the quorum's tolerance accordingly. The quorum must be in the view already. */
+/* Fills in whether each group would survive the failure of its node, and corrects the view's summary of
+ * tolerated failures accordingly. The quorum fields of the view must have been filled in already. */
 void core_survival_view(const struct core *core, instant now, struct view *v);

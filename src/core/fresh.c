@@ -1,3 +1,4 @@
+/* Loads the configuration, the cluster key and the directors' plans in a worker thread of haven-core. */
 #include "core/fresh.h"
 
 #include "base/text.h"
@@ -15,7 +16,7 @@ struct fresh_reader {
         struct beside *beside;
         void (*on_read)(void *user, struct fresh *fresh);
         void *user;
-        /* the thread's while it is busy */
+        /* The following fields belong to the worker thread while it is busy. */
         char path[256];
         struct fresh fresh;
 };
@@ -47,7 +48,8 @@ static void make_plans(struct fresh *f)
                                 make_plan(f, g, r);
 }
 
-/* What a file system of the group brings along comes with it. */
+/* Returns whether the path is on one of the group's file systems. Such a directory appears only when the file
+ * system is mounted. */
 static bool is_brought(const struct config_group *g, const char *path)
 {
         for (size_t i = 0; i < g->resource_count; i++) {

@@ -1,8 +1,7 @@
-/* fresh.h - the configuration as its files say it now, read and judged beside the loop: the largest takes
- * seconds, a disk may take longer, and neither may hold a heartbeat up. What comes back is taken over by
- * reload.c.
+/* Reads and validates the configuration files in a worker thread, for a reload (reload.c). The largest
+ * configuration takes seconds to process, and a disk can take even longer. Neither may delay a heartbeat.
  *
- * The thread that reads shares nothing with the core. */
+ * The worker thread shares no data with the rest of haven-core. */
 #pragma once
 
 #include "config/config.h"
@@ -11,36 +10,41 @@
 
 #include <uv.h>
 
-/* What a director will do, for none of it is to be made in the loop. */
+/* The plan (the virtual services and real servers) of one director. The worker thread builds it, so that the
+ * event loop does not have to. */
 struct fresh_plan {
-        int group;    /* index into config->group, */
-        int resource; /* and into its resources */
+        int group;    /* index into config->group */
+        int resource; /* index into the group's resources */
         struct plan_made *made;
 };
 
-/* A mirror whose directory this machine does not have. */
+/* A mirror whose directory does not exist on this machine. */
 struct fresh_gap {
-        int group;    /* index into config->group, */
-        int resource; /* and into its resources */
+        int group;    /* index into config->group */
+        int resource; /* index into the group's resources */
 };
 
+/* The result of reading the configuration. */
 struct fresh {
-        struct config *config; /* NULL: `said` tells what is wrong */
+        struct config *config; /* NULL after an error, which `said` describes */
         struct keyring keys;
         size_t plan_count;
         struct fresh_plan *plan;
         size_t gap_count;
         struct fresh_gap *gap;
-        char *said; /* lines for people, or "" */
+        char *said; /* messages for the operator, one per line, or "" */
 };
 
 struct fresh_reader;
 
-/* `on_read` gets the result during the call, and may take the configuration out of it. 0 or a negative errno.
- */
+/* Creates a reader. Returns 0 or a negative errno.
+ *
+ * `on_read` is called in the event loop. Its argument `fresh` is valid only during the call. The callback can
+ * take ownership of the configuration by setting fresh->config to NULL. */
 int fresh_reader_new(uv_loop_t *loop, void (*on_read)(void *user, struct fresh *fresh), void *user,
                      struct fresh_reader **ret_reader);
-/* A reader that is at work is left alone: what it reads may hang. */
+/* Cancels the callback and frees the reader, which may be NULL. A busy reader is leaked, because its read
+ * might hang. */
 void fresh_reader_free(struct fresh_reader *r);
-/* Not while it is busy. */
+/* Starts to read the file. Must not be called while a read is in progress. */
 void fresh_read(struct fresh_reader *r, const char *path);

@@ -1,5 +1,5 @@
-/* The lease gate in the core's life: what an earlier core or run left, what the ledger says is held, and what
- * the user wants. */
+/* Sets up the eBPF lease filter in haven-core, according to the setting `gate` and to the addresses that the
+ * shared memory lists. Also handles a filter that an earlier haven-core or havend left behind. */
 #include "core/core.h"
 
 #include "base/log.h"
@@ -13,7 +13,8 @@ uint32_t core_gate_instance(const struct core *core)
         return text_id(core->options.run_dir);
 }
 
-/* What the core before this one held passes until its lease's end; what it had begun to release, no more. */
+/* Adds the addresses of the previous haven-core to the filter. Traffic for an address that is still held
+ * passes until the lease expires. Traffic for an address that is being released is blocked. */
 static bool guard_held(struct core *core)
 {
         struct ledger *l = core->inherited.ledger;
@@ -49,7 +50,8 @@ void core_gate_open(struct core *core)
                 takeover_gate_hang(core->takeover);
                 return;
         }
-        /* one that an earlier core hung there would shut, and nobody would open it again */
+        /* Remove any filter that an earlier haven-core attached. Nothing would renew its lease, so it would
+         * block the addresses permanently. */
         takeover_gate_close(core->takeover, core_gate_instance(core));
         if (wish == GATE_WISH_REQUIRE)
                 log_error(

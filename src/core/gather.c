@@ -1,12 +1,20 @@
-/* `haven events --all`: the events of all nodes that can be reached, as one timeline.
+/* Implements `haven events --all`, which merges the events of all reachable nodes into one timeline. This
+ * file also decides which data is attached to each heartbeat, and dispatches the data that arrives.
  *
- * Question and answer ride along with heartbeats, in the place of a post of the board now and then; nobody
- * sends anything while nobody asks. A post of ours begins with eight zero bytes, as none of the board does: a
- * node of an earlier release refuses it whole, and is named as not answering. Then: kind u8, number of the
- * question u32; of a question: events wanted u16, pieces that have come without a gap u16, pieces in all u16
- * (0: not known yet); of an answer: this piece u16, pieces in all u16, then its part of the text: events as
- * lines of JSON, the oldest first. The asker repeats the question until it has all; the answerer goes through
- * the pieces once for each time it is asked, from the first that is missing. */
+ * A heartbeat can carry one extra message, called a post. Requests for events and their answers take turns
+ * with the posts of the replicated alert state and the other types below. No events are sent unless a node
+ * has asked for them.
+ *
+ * Every post other than one of the alert state begins with eight zero bytes, which a post of the alert state
+ * never does. A node with a release that predates this format rejects the whole post, and is listed as not
+ * answering. The zero bytes are followed by the type (u8). The two types for events continue as follows:
+ *
+ *   POST_ASK      request number u32, events wanted u16, pieces received without a gap u16,
+ *                 total pieces u16 (0: not known yet)
+ *   POST_ANSWER   request number u32, index of this piece u16, total pieces u16, a part of the text
+ *
+ * The text has one event per line in JSON, oldest first. The requester repeats its request until it has all
+ * pieces. For each request, the other node sends the pieces once, starting at the first missing one. */
 #include "core/core.h"
 
 #include "api/view_json.h"
@@ -21,11 +29,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define PIECE_MAX  1100 /* with its head, and a heartbeat around it, it fits one Ethernet frame */
+/* With its header and the heartbeat, a piece of this size fits into one Ethernet frame. */
+#define PIECE_MAX  1100
 #define PIECES_MAX 256
-#define EVENTS_MAX 200 /* of each node */
+#define EVENTS_MAX 200 /* per node */
 #define LOOK_MS    50
-#define PATIENCE   span_s(2) /* without a word from a node; at least, and 20 heartbeats */
+/* Timeout for a node that sends no piece. It is extended to 20 heartbeat intervals if that is longer. */
+#define PATIENCE span_s(2)
 
 enum {
         POST_BOARD,
@@ -38,7 +48,7 @@ enum {
         POST_TYPES
 };
 
-/* What one node has answered. */
+/* The answer that has been received from one node. */
 struct heard {
         bool wanted, whole;
         uint16_t pieces, first_missing;
@@ -55,7 +65,7 @@ struct timeline {
         } * entry;
 };
 
-/* One question at a time. */
+/* The request of a local client. Only one can run at a time. */
 struct asking {
         struct core *core;
         struct api_reply *reply;
@@ -66,23 +76,23 @@ struct asking {
         struct timeline timeline;
 };
 
-/* What this node answers to another one. */
+/* This node's answer to the request of another node. */
 struct answering {
-        uint32_t number; /* 0: nothing was asked */
+        uint32_t number; /* number of the request; 0: none received */
         uint16_t pieces, next, first_missing;
         size_t n;
         char *text;
-        bool due; /* it has asked, and has not been answered since */
+        bool due; /* a request has arrived, and pieces remain to be sent */
 };
 
 struct gather {
         uint32_t number;
-        struct asking *asking; /* NULL: nobody asks here */
+        struct asking *asking; /* NULL if no local client is waiting */
         struct answering answering[NODES_MAX];
-        uint8_t turn[NODES_MAX]; /* whose the next post to that node may be */
+        uint8_t turn[NODES_MAX]; /* type of post to try first in the next heartbeat to each node */
 };
 
-/* --- answering --- */
+/* --- Answering requests --- */
 
 struct lines {
         char *text;
@@ -113,7 +123,7 @@ static void add_line(void *user, const struct view_event *e)
         free(line);
 }
 
-/* The newest events that there is room for. */
+/* Prepares the answer to a new request. If the events do not fit, the oldest ones are dropped. */
 static void prepare(struct core *core, struct answering *a, uint32_t number, int count)
 {
         struct lines l = {0};
@@ -157,11 +167,11 @@ static void put_answer(struct answering *a, struct writer *w)
         put_bytes(w, a->text + at, a->n - at < PIECE_MAX ? a->n - at : PIECE_MAX);
         if (++a->next == a->pieces) {
                 a->next = a->first_missing;
-                a->due = false; /* until it says what is missing */
+                a->due = false; /* Wait until the requester reports which pieces are missing. */
         }
 }
 
-/* --- asking --- */
+/* --- Requesting events --- */
 
 static void put_question(const struct asking *q, int node, struct writer *w)
 {
@@ -179,7 +189,8 @@ static void add_entry(void *user, const struct view_event *e)
         t->entry[t->n++] = (struct entry){.event = *e};
 }
 
-/* What another node has said is read as carefully as a file. */
+/* Adds the events of a complete answer to the timeline. Data from another node is validated like any other
+ * input. */
 static void read_answer(struct asking *q, int node)
 {
         struct heard *a = &q->answer[node];
@@ -320,7 +331,7 @@ void core_gather(void *user, int count, struct api_reply *reply)
         core->gather->asking = q;
 }
 
-/* --- what rides along --- */
+/* --- Data attached to heartbeats --- */
 
 static bool ask(const struct gather *g, int node, struct writer *w)
 {
@@ -362,7 +373,7 @@ size_t core_post(void *user, int node, uint8_t *bytes, size_t size)
         struct writer w;
         size_t n = 0;
 
-        /* each in its turn, so that none waits for the end of another */
+        /* The types take turns, so that a long transfer does not block the others. */
         for (int i = 0; i < POST_TYPES && n == 0; i++) {
                 int type = g->turn[node];
 
@@ -396,7 +407,7 @@ void core_post_heard(void *user, int node, const uint8_t *bytes, size_t n)
         case POST_DATABASE_CALL: core_database_read_call(node, &r); break;
         case POST_DATABASE_ANSWER: core_database_read_answer(node, &r); break;
         case POST_ADMIN: core_admin_asked(core); break;
-        default: break; /* of a later release */
+        default: break; /* A type from a later release is ignored. */
         }
 }
 
@@ -405,7 +416,8 @@ int core_gather_open(struct core *core)
         core->gather = calloc(1, sizeof(*core->gather));
         if (!core->gather)
                 return -ENOMEM;
-        /* others still have what they answered to the core before this one */
+        /* Start at a random number, because other nodes may still have cached their answers to the previous
+         * haven-core. */
         randombytes_buf(&core->gather->number, sizeof(core->gather->number));
         return 0;
 }

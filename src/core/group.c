@@ -1,5 +1,6 @@
-/* Groups on this node: the brain's actions become orders to the engine, with the ledger written first; what
- * the engine and the checks report becomes events. */
+/* Runs the groups on this node. The state machine's actions are first recorded in shared memory and then
+ * passed to the resource engine. Reports from the engine and results of health checks are turned into
+ * events. */
 #include "core/core.h"
 #include "core/watch.h"
 
@@ -25,7 +26,8 @@ static struct engine_epoch to_engine(struct epoch e)
         return (struct engine_epoch){.term = e.term, .n = e.n};
 }
 
-/* Before an address can be in the kernel it is in the ledger, for the supervisor to find. */
+/* Records the group's addresses in shared memory. This must happen before they are added to the kernel, so
+ * that the supervisor can find and remove them. Returns false if an address cannot be recorded. */
 static bool hold_addresses(struct core *core, int group)
 {
         const struct config_group *g = &core->config->group[group];
@@ -102,8 +104,9 @@ static void free_group(struct core *core, int group)
         ledger_group_free(entry(core, group));
 }
 
-/* What runs everywhere runs without a lease: the supervisor has nothing to release when that ends. The epoch
- * is for the core that goes on with it. */
+/* Starts a group that runs on all its nodes. Such a group needs no lease, so it is not marked as held, and
+ * the supervisor does not release it when the lease expires. The epoch is recorded for a restarted
+ * haven-core. */
 static void start_everywhere(struct core *core, const struct cluster_action *a)
 {
         struct ledger_group *g = entry(core, a->group);
@@ -113,7 +116,8 @@ static void start_everywhere(struct core *core, const struct cluster_action *a)
         engine_start(core->engine, a->group, to_engine(a->epoch), ENGINE_ALL, false);
 }
 
-/* The watchdog is not fed while data is held without a lease; the supervisor does not read configurations. */
+/* Records in shared memory whether the group has exclusive data. The supervisor stops the watchdog's
+ * keepalives while such a group is held without a lease, and it does not read the configuration. */
 static void note_data(struct core *core, int group)
 {
         const struct config_group *g = &core->config->group[group];
@@ -151,7 +155,8 @@ static void migrate(struct core *core, const struct cluster_action *a, enum engi
         engine_migrate(core->engine, a->group, to_engine(a->epoch), step, core->config->node[a->node].name);
 }
 
-/* The target holds the group from here on, so that its watchdog covers a resource that arrives. */
+/* Prepares this node as the target of a live migration. The group is marked as held from this point on, so
+ * that the watchdog covers a resource that arrives. */
 static void prepare_migration(struct core *core, const struct cluster_action *a)
 {
         note_data(core, a->group);
@@ -215,7 +220,7 @@ void core_act(struct core *core, const struct cluster_action *a)
         }
 }
 
-/* --- checks --- */
+/* --- Health checks --- */
 
 static const struct config_check *find_check(const struct config *c, uint32_t id, int *ret_group)
 {
@@ -238,7 +243,8 @@ static void look_anew(struct core *core, const struct config_check *check)
                         check->name, strerror(-error));
 }
 
-/* One that fails again after its group was started anew is no news, and neither is one that was never missed. */
+/* Records a change of a check's state. An alert is raised only for the first failure, not if the check fails
+ * again after a restart of the group, and for a recovery only if the failure was reported. */
 static void tell_check(struct core *core, int group, int check, bool up, const char *text)
 {
         uint8_t *down = &core->started[group].down, bit = (uint8_t)(1U << check);
@@ -275,7 +281,8 @@ static void on_check_result(void *user, uint32_t id, const struct check_result *
                 tell_check(core, group, (int)(check - g->check), true, text);
                 break;
         case VERDICT_DOWN:
-                /* anything else that is wrong, a server has said */
+                /* A refused connection can mean that the server is still starting. Any other failure counts
+                 * immediately. */
                 if (result->reason == REASON_REFUSED &&
                     core_started_listens_later(core, group, (int)(check - g->check))) {
                         look_anew(core, check);
@@ -309,7 +316,8 @@ int core_checks_open(struct core *core)
                 error = checker_new(core->loop, program, on_check_result, core, &core->checker);
         if (!error)
                 checker_load(core->checker,
-                             checks_path(core, path)); /* without it every check is unknown: fine */
+                             /* If the file is missing, all checks start as unknown. */
+                             checks_path(core, path));
         if (!error)
                 checker_keep(core->checker, checks_path(core, path));
         return error;
@@ -329,7 +337,7 @@ static void checks_start(struct core *core, int group)
                                 "group %s: check %s cannot be started: %s; this check will not detect any failure until you fix the cause and run 'haven restart'",
                                 g->name, g->check[i].name, strerror(-error));
                 else if (checker_result(core->checker, g->check[i].id, &result, text) &&
-                         result.state == VERDICT_UP) /* it went on through a reload */
+                         result.state == VERDICT_UP) /* The check kept running through a reload. */
                         core->started[group].served |= (uint8_t)(1U << i);
         }
 }
@@ -354,7 +362,8 @@ void core_checks_repeat_failed(struct core *core, int group)
                         look_anew(core, &g->check[i]);
 }
 
-/* What is started in the place of what the core before has left is as new as any: its checks said so of the other. */
+/* Invalidates the check results of an adopted group that has failed. They describe the resources that the
+ * previous haven-core left running, and not the ones that are started in their place. */
 static void begin_anew(struct core *core, int group)
 {
         const struct config_group *g = &core->config->group[group];
@@ -382,7 +391,7 @@ void core_checks_reload(struct core *core, const struct config *old)
                         checks_start(core, (int)g);
 }
 
-/* --- what the engine reports --- */
+/* --- Reports from the engine --- */
 
 static void tell_brain(struct core *core, const struct engine_report *r, enum cluster_event_kind kind,
                        bool yes)
@@ -394,14 +403,16 @@ static void tell_brain(struct core *core, const struct engine_report *r, enum cl
                                                  .text = r->text});
 }
 
-/* A resource's events are published under the name of its type. The database servers share one kind. */
+/* Returns the event kind for a resource, which is the name of its type. All database servers share one
+ * kind. */
 static const char *event_kind_of_resource(enum resource_kind kind)
 {
         return kind == RESOURCE_POSTGRESQL || kind == RESOURCE_MARIADB ? "database"
                                                                        : resource_kind_name(kind);
 }
 
-/* What a check has found has been told by then, and people who work on it know. */
+/* Records the failure of a resource. No alert is raised if a failed health check or an earlier failure has
+ * already raised one, or if the group is in maintenance. */
 static void tell_broken(struct core *core, const struct engine_report *r)
 {
         bool *missed = &core->started[r->group].missed;
@@ -486,7 +497,8 @@ void core_report(void *user, const struct engine_report *r)
         case ENGINE_ENDED: tell_brain(core, r, CLUSTER_EV_ENDED, false); break;
         case ENGINE_MIGRATED: tell_brain(core, r, CLUSTER_EV_MIGRATED, true); break;
         case ENGINE_NOT_MIGRATED:
-                core_checks_repeat_failed(core, r->group); /* their failures were ignored meanwhile */
+                /* Check failures were ignored during the migration. */
+                core_checks_repeat_failed(core, r->group);
                 tell_brain(core, r, CLUSTER_EV_MIGRATED, false);
                 break;
         case ENGINE_MIGRATION_LOST: tell_brain(core, r, CLUSTER_EV_MIGRATION_LOST, false); break;
@@ -497,7 +509,7 @@ void core_report(void *user, const struct engine_report *r)
                 tell_restarting(core, r->group);
                 break;
         case ENGINE_RESTARTED:
-                /* what the checks saw was the broken one: they look anew */
+                /* The previous results describe the failed resource, so the checks start again. */
                 core_started(core, r->group);
                 checks_stop(core, r->group);
                 checks_start(core, r->group);
@@ -514,7 +526,8 @@ void core_report(void *user, const struct engine_report *r)
         }
 }
 
-/* Bit i: haven has never managed group i, so its addresses are not leftovers. */
+/* Returns a mask of the groups that haven has never managed. Their addresses are not leftovers and must not
+ * be removed. */
 static uint64_t never_managed(const struct core *core)
 {
         char text[STATE_TEXT];

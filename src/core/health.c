@@ -1,5 +1,9 @@
-/* This node's own health: while one of its checks is down it is unfit for every group, or less preferred where
- * the check has a penalty, and what can be elsewhere goes there. Machines that answer and do not serve are found so. */
+/* Determines whether this node is eligible for each group, and runs the health checks of its `node`
+ * section.
+ *
+ * While one of these checks is down, the node is ineligible for every group, or merely less preferred if the
+ * check has a penalty. Groups that can run elsewhere then move. This detects a machine that sends heartbeats
+ * but cannot provide its services. */
 #include "core/health.h"
 
 #include "api/view_json.h"
@@ -108,7 +112,7 @@ void core_health_read(struct core *core, int group, enum health_reading is, cons
         core_health_tell(core, group, text);
 }
 
-/* Whether this node runs the group, or a group that must share a node with it. */
+/* Returns whether this node runs the group, or a group that must share a node with it. */
 static bool holds_unit(const struct core *core, int group)
 {
         for (uint64_t unit = core->settings->group[group].with | 1ULL << group; unit; unit &= unit - 1)
@@ -117,8 +121,8 @@ static bool holds_unit(const struct core *core, int group)
         return false;
 }
 
-/* The confirmed problem because of which the group should not come to this node, or NULL. Such a problem predicts that a
- * start would fail, and so is no reason to stop a group that is running. */
+/* Returns a confirmed problem that should keep the group from moving to this node, or NULL. Such a problem
+ * predicts that a start would fail, so it is no reason to stop a group that is already running. */
 static const struct problem *disqualifier(const struct core *core, int group)
 {
         const struct config_group *g = &core->config->group[group];
@@ -130,7 +134,7 @@ static const struct problem *disqualifier(const struct core *core, int group)
                     (p->group[0] && strcmp(p->group, g->name) != 0))
                         continue;
                 if (strcmp(p->code, "node-check-down") == 0)
-                        continue; /* judge() applies the node's checks without delay */
+                        continue; /* judge() applies the node's own checks without delay. */
                 return g->everywhere || !memchr(g->node, core->self, g->node_count) || holds_unit(core, group)
                                ? NULL
                                : p;
@@ -160,7 +164,8 @@ void core_health_turn(struct core *core)
                 uint32_t id = core->config->group[g].id;
                 const struct assignment *a = document_group_at(cluster_document(core->brain), id, (size_t)g);
                 bool failed = a && a->failed & 1ULL << core->self;
-                /* 'haven clear' usually follows a repair, and may have been run on another node. */
+                /* A failure record has been cleared. `haven clear` usually follows a repair, and may have
+                 * been run on another node, so repeat the readiness checks here. */
                 if (!failed && is_in(&marks->failed, id))
                         core_problems_recheck(core);
                 put(&marks->failed, id, failed);
@@ -283,6 +288,6 @@ void core_health_open(struct core *core, const struct config *old)
         }
         core_reading_look(core);
         judge(core, "the configuration of this node's health checks was reloaded");
-        if (core->unwell) /* the brain takes a group that has just come for fit */
+        if (core->unwell) /* The state machine assumes that the node is eligible for a newly added group. */
                 tell_all(core, "a health check of this node is failing ('haven checks' shows which one)");
 }

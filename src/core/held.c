@@ -1,3 +1,5 @@
+/* Measures the iterations of haven-core's event loop with a libuv prepare handle, and reports the slow
+ * ones. */
 #include "core/held.h"
 
 #include "base/duration.h"
@@ -12,9 +14,9 @@
 
 struct held {
         uv_prepare_t turn;
-        uint64_t at, idle; /* at the end of the turn before: the time, and how much of it was spent waiting */
-        int64_t worked;    /* this thread on its processor */
-        const char *what;  /* NULL: nothing that has a name */
+        uint64_t at, idle; /* time and total idle time after the previous iteration, in ns */
+        int64_t worked;    /* CPU time of this thread at that point, in microseconds */
+        const char *what;  /* set by core_held_by(), or NULL */
         span most;
         instant next_told;
 };
@@ -39,7 +41,7 @@ static void tell(struct core *core, span took, span work, span quarter)
         core_tell(core, "held", CODE_HEARTBEATS_DELAYED, core->config->node[core->self].name, 0, text);
 }
 
-/* Once in each turn of the loop, when all is done and before it waits. */
+/* Runs once in each iteration of the event loop, just before the loop waits for events. */
 static void on_turn(uv_prepare_t *turn)
 {
         struct core *core = turn->data;

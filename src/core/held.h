@@ -1,5 +1,5 @@
-/* held.h - how long the core's loop was held by one turn of it: heartbeats wait so long, and so does everything else.
- */
+/* Measures how long each iteration of haven-core's event loop takes. Heartbeats and all other work are
+ * delayed for that long. */
 #pragma once
 
 #include "base/instant.h"
@@ -8,9 +8,10 @@
 
 struct core;
 
-/* Measures each turn from now on, and tells of one that takes a quarter of the lease. */
+/* Starts the measurement. An iteration that takes a quarter of the lease duration or longer causes an event,
+ * at most once a minute. */
 void core_held_open(struct core *core);
-/* What is being done is worth naming, should it take long; a text that stays. */
+/* Names the current activity for the event, in case this iteration takes too long. `what` is not copied. */
 void core_held_by(struct core *core, const char *what);
-/* The longest so far. */
+/* Returns the duration of the longest iteration so far. */
 span core_held_most(const struct core *core);

@@ -1,4 +1,5 @@
-/* What happened, for the log, the journal, those who follow, and alerts. */
+/* Publishes the events of haven-core: writes them to the log and the journal, sends them to subscribed
+ * clients, and raises alerts. */
 #include "core/core.h"
 
 #include "base/log.h"
@@ -6,7 +7,8 @@
 
 #include <stdio.h>
 
-/* What is worth an alert, and who raises it: of several nodes that see the same, one. */
+/* Returns the alert that this node raises for the event, or 0. If all nodes observe the event, only the
+ * leader raises the alert. */
 static unsigned alert_of(const struct core *core, const struct note *note)
 {
         bool leads = cluster_leader(core->brain) == core->self;
@@ -69,7 +71,8 @@ void core_tell(struct core *core, const char *kind, enum code code, const char *
                 alert);
 }
 
-/* Time ran out: by whose fault? */
+/* Returns whether the event can result from a timeout. Such events are annotated with this node's resource
+ * pressure, which shows whether the delay was local. */
 static bool is_about_time(enum note_kind kind)
 {
         return kind == NOTE_PAUSED || kind == NOTE_LEASE_LOST || kind == NOTE_NODE_DOWN ||

@@ -1,3 +1,5 @@
+/* Rewrites a file in a worker thread whenever its data changes. haven-core uses this for the replicated alert
+ * state. */
 #include "core/keeper.h"
 
 #include "base/file.h"
@@ -18,7 +20,7 @@ struct keeper {
         void *user;
         struct beside *beside;
         bool changed;
-        /* the thread's while it is busy */
+        /* `bytes`, `n` and `error` belong to the worker thread while it is busy. */
         uint8_t *bytes;
         size_t n;
         int error;

@@ -1,5 +1,5 @@
-/* keeper.h - keeps a file like a piece of memory, written beside the loop, so that a slow disk delays no
- * heartbeat (beside.h). */
+/* Keeps a file up to date with data in memory. The file is written in a worker thread (child/beside.h), so
+ * that a slow disk delays no heartbeat. All functions and the callback run in the event loop. */
 #pragma once
 
 #include <stddef.h>
@@ -8,12 +8,15 @@
 
 struct keeper;
 
-/* The bytes to write, which the keeper frees: 0 or a negative errno. */
+/* Produces the contents of the file in memory from malloc(), which the keeper frees. Returns 0 or a negative
+ * errno. */
 typedef int keeper_bytes_fn(void *user, uint8_t **ret_bytes, size_t *ret_n);
-/* 0 or a negative errno. */
+/* Creates a keeper for the file. Returns 0 or a negative errno. */
 int keeper_new(uv_loop_t *loop, const char *path, keeper_bytes_fn *bytes, void *user,
                struct keeper **ret_keeper);
-/* What the file holds differs from now on: it is written, at once if nothing is being written. */
+/* Reports that the data has changed. The file is written immediately, or after the write that is in
+ * progress. */
 void keeper_changed(struct keeper *k);
-/* Waits for the write under way, and writes what has changed since. The loop must run once more. */
+/* Waits for the write in progress, writes any later changes synchronously, and frees the keeper. The event
+ * loop must run once more afterwards. */
 void keeper_free(struct keeper *k);

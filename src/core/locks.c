@@ -1,18 +1,18 @@
-/* Programs that take locks (`haven lock`, haven_lock()). Each lock that a program wants is a connection to
- * locks.sock, on which it says the name. It gives the lock back by closing the connection, which the kernel does
- * for it when it dies. Until when it has the lock stands in the page (page.c), as for groups; what is said here is
- * that it is this program's, and under which token.
+/* Serves cluster locks to local programs (`haven lock`, haven_lock()). A program opens one connection to
+ * locks.sock for each lock, and releases the lock by closing the connection or by exiting. The connection
+ * only tells the program that it holds the lock, and with which token. The expiry time is in the status file
+ * (page.c), as for groups. The messages are lines of JSON:
  *
- *     {"lock": "backup"}                                      the program; "token" if it has it already
- *     {"lock": "backup", "state": "waiting", "node": "web2"}  havend, when another has it
+ *     {"lock": "backup"}                                      request; with "token" to reclaim a held lock
+ *     {"lock": "backup", "state": "waiting", "node": "web2"}  another program holds the lock
  *     {"lock": "backup", "state": "held", "token": "1099511627904"}
- *     {"lock": "backup", "state": "leaving"}                  it is to end within its "grace" (ms)
- *     {"ok": false, "error": "..."}                           and the connection is closed
+ *     {"lock": "backup", "state": "leaving"}                  release the lock within "grace" (ms)
+ *     {"ok": false, "error": "..."}                           havend then closes the connection
  *
- * On a connection of its own, {"confine": "@backup"} moves the calling process into the cgroup of that lock, or of a
- * group (run_cgroup.h).
+ * On a separate connection, {"confine": "@backup"} moves the calling process into the cgroup of that lock, or
+ * of a group (run_cgroup.h).
  *
- * Each program on this node has an epoch of its own: a store could not tell two with one token apart. */
+ * Each holder gets a new epoch, even on the same node, so that a storage system can tell holders apart. */
 #include "core/core.h"
 
 #include "base/duration.h"
@@ -31,56 +31,56 @@
 #include <unistd.h>
 
 #define CLIENTS_MAX  128
-#define LINE_MAX_    256 /* of a request */
+#define LINE_MAX_    256 /* maximum length of a request */
 #define GRACE        span_s(10)
 #define GRACE_MOST   span_s(3600)
 #define LOOK_EACH_MS 10
-#define CLAIM        span_s(5)  /* whoever had a lock under the core before this one comes back within this */
-#define TELL_EACH    span_s(60) /* a lock that changes hands all the time fills no journal */
+#define CLAIM        span_s(5)  /* time for a holder to reconnect after a restart of haven-core */
+#define TELL_EACH    span_s(60) /* minimum interval between journal entries for one lock */
 
 struct client {
         uv_pipe_t pipe;
         struct locks *locks;
         struct client *next;
-        char name[DOCUMENT_NAME]; /* with LOCK_MARK; "" it has not asked yet */
+        char name[DOCUMENT_NAME]; /* lock name with LOCK_MARK; "" before the request */
         pid_t pid;
         uid_t uid;
-        struct run_cgroup_move *move;  /* in progress, or NULL */
-        char who[64];                  /* for people, once it has asked */
-        char waits_for[NAME_SIZE + 1]; /* as it was told; "?" nothing yet */
+        struct run_cgroup_move *move;  /* move into a cgroup that is in progress, or NULL */
+        char who[64];                  /* the program's name and PID, for messages */
+        char waits_for[NAME_SIZE + 1]; /* holder last reported to the client; "?": none yet */
         span grace;
         size_t used;
         char input[LINE_MAX_];
 };
 
-/* A lock that this node has, or lets go of. */
+/* A lock that this node holds or is releasing. */
 struct lock_here {
-        uint32_t id; /* 0: none */
+        uint32_t id; /* 0: unused entry */
         char name[DOCUMENT_NAME];
         struct epoch epoch;
-        struct client *client; /* whose it is; NULL: it has gone, or the core before this one knew it */
-        bool unclaimed;        /* that one: it may be there */
+        struct client *client; /* the holder; NULL if it has gone or has not reconnected */
+        bool unclaimed;        /* a holder from the previous haven-core may still be running */
         bool stopping;
-        bool away;       /* the page says that it is over, */
-        instant end_at;  /* unclaimed: is given back then; stopping: its program is killed then */
-        instant free_at; /* and by then the program knows */
+        bool away;       /* revoked: the status file does not list the lock */
+        instant end_at;  /* when to revoke (if `stopping`) or release (if `unclaimed`) */
+        instant free_at; /* with `away`: when the program must have noticed the revocation */
         instant began;
         bool told;
 };
 
 struct locks {
         struct core *core;
-        uv_pipe_t *server; /* frees itself */
+        uv_pipe_t *server; /* freed by its close callback */
         uv_timer_t timer;
         bool closing;
-        int error; /* that was told of; 0: none */
+        int error; /* last logged error of the socket, or 0 */
         size_t client_count;
-        struct client *first; /* who asked first */
+        struct client *first; /* clients in the order of their connection */
         struct lock_here held[CLUSTER_LOCKS_MAX];
         struct {
                 uint32_t id;
                 instant at;
-        } told[CLUSTER_LOCKS_MAX]; /* when a taking was last told */
+        } told[CLUSTER_LOCKS_MAX]; /* when each lock's acquisition was last logged */
 };
 
 static struct ledger_group *entry(struct locks *l, uint32_t id)
@@ -96,9 +96,9 @@ static struct lock_here *find_held(struct locks *l, uint32_t id)
         return NULL;
 }
 
-/* --- what is said --- */
+/* --- Messages and events --- */
 
-/* A line fits into the socket's buffer, or its owner does not read. */
+/* Sends a line and frees `json`. The line fits into the socket buffer unless the client is not reading. */
 static void say(struct client *c, json_t *json)
 {
         char *text = json_dumps(json, JSON_COMPACT);
@@ -107,7 +107,7 @@ static void say(struct client *c, json_t *json)
         json_decref(json);
         if (!text)
                 return;
-        text[n] = '\n'; /* in place of the end: sent by length */
+        text[n] = '\n'; /* Replaces the NUL; the line is sent by length. */
         uv_buf_t buffer = uv_buf_init(text, (unsigned)n + 1);
         if (uv_try_write((uv_stream_t *)&c->pipe, &buffer, 1) != (int)n + 1)
                 log_debug("lock %s: the client (%s) is not reading the responses of havend", c->name, c->who);
@@ -163,7 +163,7 @@ static void tell_over(struct locks *l, const struct lock_here *h)
         core_tell(l->core, "lock", h->away ? CODE_LOCK_REVOKED : CODE_LOCK_RELEASED, h->name + 1, 0, text);
 }
 
-/* --- the brain --- */
+/* --- Events for the state machine --- */
 
 static void report(struct locks *l, const struct lock_here *h, enum cluster_event_kind kind)
 {
@@ -179,7 +179,7 @@ static void ask(struct locks *l, const char *name)
         core_event(l->core, &(struct cluster_event){.kind = CLUSTER_EV_LOCK, .text = name, .yes = wanted});
 }
 
-/* --- programs come and go --- */
+/* --- Client connections --- */
 
 static void on_closed(uv_handle_t *handle)
 {
@@ -213,14 +213,14 @@ static void part(struct client *c)
                 report(l, h, CLUSTER_EV_ENDED);
 }
 
-/* What it has is given back. */
+/* Sends an error and closes the connection, which releases the client's lock. */
 static void refuse(struct client *c, enum api_error code, const char *why)
 {
         say(c, api_refusal(code, why));
         part(c);
 }
 
-/* Of `haven lock NAME -- COMMAND`, the command. NULL: it is another program. */
+/* Returns COMMAND from the arguments of `haven lock NAME -- COMMAND`, or NULL if there is none. */
 static const char *command_of(const char *words, size_t n, const char *lock)
 {
         bool named = false;
@@ -233,7 +233,7 @@ static const char *command_of(const char *words, size_t n, const char *lock)
         return NULL;
 }
 
-/* "backup.sh, process 4711". /proc is memory of the kernel: nothing waits. */
+/* Sets `who`, for example to "backup.sh, process 4711". Reading /proc does not wait for a disk. */
 static void name_program(struct client *c)
 {
         char path[64], name[32] = "", words[2048] = "";
@@ -251,7 +251,7 @@ static void name_program(struct client *c)
         text_format(c->who, sizeof(c->who), "%s, process %d", text_clean(name), (int)c->pid);
 }
 
-/* Whoever had it under the core before this one. */
+/* Returns the lock to the client that held it under the previous haven-core, if the token matches. */
 static bool claims(struct client *c, const char *token)
 {
         struct lock_here *h = find_held(c->locks, text_id(c->name));
@@ -375,7 +375,7 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buffer)
         if (!end)
                 return;
         size_t length = (size_t)(end - c->input);
-        c->used = 0; /* one request is all there is to say */
+        c->used = 0; /* A connection carries only one request. */
         take_request(c, c->input, length);
 }
 
@@ -417,15 +417,16 @@ static void on_connection(uv_stream_t *server, int status)
                 uv_read_start((uv_stream_t *)&c->pipe, on_room, on_read);
 }
 
-/* --- letting go --- */
+/* --- Releasing locks --- */
 
 static void cgroup_of(const struct locks *l, const struct lock_here *h, char path[static CGROUP_PATH])
 {
         runs_cgroup(l->core->inherited.ledger->cgroup_root, h->name, path);
 }
 
-/* The program has had its time, or nobody knows whether it is there. It is killed if it is in our cgroup; another
- * finds in the page that it has the lock no more, and may believe what it read there before until that is over. */
+/* Revokes the lock because the program's time is up, or because it is unknown whether the program still runs.
+ * A program in haven's cgroup is then killed. Any other program finds the revocation in the status file, but
+ * may rely on the lease that it last read there until `free_at`. */
 static void take_from_program(struct locks *l, struct lock_here *h)
 {
         struct client *c = h->client;
@@ -438,7 +439,7 @@ static void take_from_program(struct locks *l, struct lock_here *h)
                 refuse(c, API_ERROR_LOCK_LOST, "the lock was revoked");
 }
 
-/* One step; true: nothing of it is left. */
+/* Performs one step of the release. Returns true when no program can be using the lock any more. */
 static bool let_go(struct locks *l, struct lock_here *h)
 {
         instant now = instant_now();
@@ -484,15 +485,15 @@ static void on_look(uv_timer_t *timer)
                 uv_timer_stop(timer);
 }
 
-/* Only the timer looks: what it tells the brain may let go of other locks, in the middle of a look. */
+/* Schedules on_look(). A direct call could be re-entered, because its events can release other locks. */
 static void look_soon(struct locks *l)
 {
         uv_timer_start(&l->timer, on_look, 0, LOOK_EACH_MS);
 }
 
-/* --- what the brain decides --- */
+/* --- Actions of the state machine --- */
 
-/* In the place of what was known of it before. */
+/* Initializes the lock's entry, replacing any earlier one. Returns NULL if the table is full. */
 static struct lock_here *begin(struct locks *l, const struct cluster_action *a)
 {
         struct lock_here *h = find_held(l, a->lock);
@@ -514,12 +515,12 @@ static void start(struct locks *l, const struct cluster_action *a)
         struct lock_here *h = begin(l, a);
 
         if (!h)
-                abort(); /* there are as many places as locks */
+                abort(); /* The table has an entry for every possible lock. */
         for (h->client = l->first; h->client && strcmp(h->client->name, h->name) != 0;)
                 h->client = h->client->next;
         ledger->group_data[g - ledger->group] = 0;
         if (!h->client || !ledger_group_hold(ledger, g, a->epoch)) {
-                h->client = NULL; /* it has gone meanwhile */
+                h->client = NULL; /* The client has gone, or the lock cannot be held in this epoch. */
                 report(l, h, CLUSTER_EV_ENDED);
                 return;
         }
@@ -544,7 +545,7 @@ static void stop(struct locks *l, const struct cluster_action *a)
 {
         struct lock_here *h = find_held(l, a->lock);
 
-        if (!h) { /* the core before this one was letting go of it, and its program may be there still */
+        if (!h) { /* The previous haven-core began the release; the program may still be running. */
                 h = begin(l, a);
                 if (!h)
                         abort();
@@ -564,7 +565,7 @@ static void stop(struct locks *l, const struct cluster_action *a)
 void core_locks_act(struct core *core, const struct cluster_action *a)
 {
         switch (a->kind) {
-        case ACTION_WARM: /* it has no part that could run before */
+        case ACTION_WARM: /* A lock has no part that could be started in advance. */
                 core_event(core, &(struct cluster_event){
                                          .kind = CLUSTER_EV_WARMED, .lock = a->lock, .epoch = a->epoch});
                 break;
@@ -583,7 +584,7 @@ void core_locks_act(struct core *core, const struct cluster_action *a)
         }
 }
 
-/* Who has it, or is about to let go of it; "" nobody. */
+/* Returns the name of the node that holds the lock or is releasing it, or "". */
 static const char *owner_of(const struct core *core, const char *name)
 {
         struct cluster_lock lock;
@@ -615,13 +616,13 @@ bool core_lock_is_away(const struct core *core, uint32_t id)
         return h && h->away;
 }
 
-/* --- the socket --- */
+/* --- The listening socket --- */
 
 static int listen_on(uv_pipe_t *server, const char *path)
 {
-        unlink(path); /* of the core before: havend's own lock keeps others away */
+        unlink(path); /* Left by an earlier haven-core; havend's lock file excludes other users. */
         int error = uv_pipe_bind(server, path);
-        if (!error && chmod(path, 0666) == -1) /* who may, is asked of each */
+        if (!error && chmod(path, 0666) == -1) /* on_connection() checks each client's rights. */
                 error = -errno;
         return error ? error : uv_listen((uv_stream_t *)server, CLIENTS_MAX, on_connection);
 }
@@ -638,7 +639,7 @@ static void open_socket(struct locks *l)
 
         l->server = malloc(sizeof(*l->server));
         if (!l->server)
-                abort(); /* the next core may find some memory */
+                abort(); /* Out of memory; the supervisor restarts this process. */
         uv_pipe_init(l->core->loop, l->server, 0);
         l->server->data = l;
         if (!error)

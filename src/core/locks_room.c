@@ -1,10 +1,10 @@
-/* Whether a new configuration has room beside the locks that programs use: they count as groups, and are told from
- * them by a digest of their names. */
+/* Checks during a reload that the new configuration is compatible with the locks in use. Locks count toward
+ * the limit on groups, and are distinguished from groups only by a hash of their names. */
 #include "core/core.h"
 
 #include <stdio.h>
 
-/* Where there are too many groups, it is one too many. */
+/* Returns the group that is defined last. If there are too many groups, the error points to this one. */
 static const struct config_group *last_in_file(const struct config *c)
 {
         const struct config_group *last = &c->group[0];
@@ -22,7 +22,7 @@ static void tell_group(const struct config *c, const struct config_group *g, con
         config_print_mistake(to, c->file[g->place.file], g->place.line, text);
 }
 
-/* "nightly (alpha), reports": each, and where its program is. */
+/* Prints each lock with the node that holds it, for example "nightly (alpha), reports". */
 static void tell_locks(const struct core *core, FILE *to)
 {
         const struct cluster_tenure *tenure = cluster_promise(core->brain)->tenure;

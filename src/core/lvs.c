@@ -1,4 +1,5 @@
-/* The directors of this node, for `haven lvs`, and their servers' draining. */
+/* Reports the state of this node's directors (load balancers) for `haven lvs`, and drains their real servers
+ * on request. */
 #include "core/core.h"
 
 #include "api/view_json.h"
@@ -27,7 +28,7 @@ static json_t *new_array(json_t *object, const char *name)
         return array;
 }
 
-/* nftables counts connections only. */
+/* `bytes` is false for the nftables backend, which counts only connections. */
 static json_t *traffic_json(const struct traffic *t, bool bytes)
 {
         json_t *json = json_object();
@@ -45,7 +46,7 @@ static json_t *traffic_json(const struct traffic *t, bool bytes)
         return json;
 }
 
-/* `actual` may be NULL: the kernel does not have it. */
+/* `actual` is NULL if the server is not in the kernel's table. */
 static json_t *server_json(const struct real_server *wanted, const struct real_server *actual, bool bytes)
 {
         char text[SERVER_TEXT];
@@ -80,7 +81,7 @@ static void put_checks(const struct director *d, const struct plan_server *s, js
         }
 }
 
-/* One server of the plan: as it is wanted, as it is, and why. */
+/* Describes one configured real server: its desired state, its state in the kernel, and its check results. */
 static json_t *planned_json(const struct director *d, size_t service, size_t server,
                             const struct virtual_service *wanted, const struct virtual_service *actual)
 {
@@ -91,7 +92,7 @@ static json_t *planned_json(const struct director *d, size_t service, size_t ser
         json_t *json = server_json(to_be, is, director_counts_bytes(d));
 
         if (!is_wanted)
-                json_object_del(json, "weight_wanted"); /* it is not to be there */
+                json_object_del(json, "weight_wanted"); /* The server should not be in the table. */
         put_text(json, "state", server_state_name(farm_server(director_farm(d), service, server)));
         put_checks(d, s, json);
         return json;

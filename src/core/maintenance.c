@@ -1,3 +1,5 @@
+/* Applies the maintenance settings of the replicated state in haven-core, and describes them in the status
+ * and in the list of problems. */
 #include "core/maintenance.h"
 
 #include "base/text.h"
@@ -41,7 +43,8 @@ void core_maintenance_turn(struct core *core)
                         core_checks_repeat_failed(core, __builtin_ctzll(before));
 }
 
-/* The nodes' configurations may differ, so this node might not know the resource. */
+/* Returns the name of the resource with this ID. The nodes' configurations can differ, so this node might not
+ * know the resource. */
 static const char *resource_name(const struct config_group *g, uint32_t id)
 {
         for (size_t i = 0; i < g->resource_count; i++)

@@ -1,20 +1,24 @@
-/* maintenance.h - passes the maintenance of one group, resource or node to the resource engine, and reports it in the status. */
+/* Passes the maintenance state of groups, resources and nodes to the resource engine, and reports it in the
+ * status. */
 #pragma once
 
 #include "core/core.h"
 
-/* The problem type for all forms of maintenance. The default remedy applies to maintenance of the whole cluster. */
+/* The problem type for all forms of maintenance. The default remedy applies to maintenance of the whole
+ * cluster. */
 extern const struct problem_type core_maintenance_problem;
 
-/* Tells the engine which groups and resources it must leave alone. */
+/* Tells the engine which groups and resources it must not start, stop or recover. */
 void core_maintenance_turn(struct core *core);
-/* Adds the maintenance to the text of the status, if there is any. */
+/* These functions add any maintenance of the group or node to its status. */
 void core_maintenance_view_group(const struct core *core, int group, struct view_group *v);
 void core_maintenance_view_node(const struct core *core, int node, struct view_node *v);
 void core_maintenance_problems(const struct core *core, const struct problem_sink *to);
-/* Describes why the group is suspended (cluster/maintenance.h), and the command that ends that. False: it is not. */
+/* Describes why the group is suspended (cluster/maintenance.h), and which command ends the suspension.
+ * Returns false if the group is not suspended. */
 bool core_maintenance_explain(const struct core *core, int group, char *text, size_t size);
 
-/* watch_reason.c. Appends the comment, the user and the remaining time in parentheses. `type` is "group" or "node". */
+/* Appends the operator's comment, the user and the remaining time to `text`, in parentheses. `type` is
+ * "group" or "node". Defined in watch_reason.c. */
 void core_maintenance_append_reason(const struct core *core, const char *type, const char *name, span left,
                                     char *text, size_t size);

@@ -1,11 +1,13 @@
-/* Trees of files that follow the owner of their group. */
+/* Tells the mirrors (replicated directory trees) on this node which node is their primary. That is normally
+ * the owner of their group. */
 #include "core/core.h"
 
 #include "cluster/what_if.h"
 
 #include <string.h>
 
-/* During a planned move the one before is followed until it has let go: by then everybody has what it had. */
+/* Returns whether a switchover is in progress and the previous owner has not stopped the group yet. Replicas
+ * keep replicating from that node until it has stopped, so that they receive all its changes. */
 static bool is_moving(const struct core *core, int group, const struct assignment *a)
 {
         enum group_state s = GROUP_STOPPED;
@@ -15,7 +17,8 @@ static bool is_moving(const struct core *core, int group, const struct assignmen
         return s == GROUP_STARTED || s == GROUP_STOPPING;
 }
 
-/* The node whose files are replicated, or -1. An assignment to an earlier boot of this node has ended. */
+/* Returns the node whose files are replicated, or -1. An assignment to an earlier run of havend on this node
+ * does not count, because it has ended. */
 static int primary_of(const struct core *core, const struct assignment *a, bool moves)
 {
         if (moves)

@@ -1,11 +1,11 @@
-/* Nodes that appear offline only because their heartbeats have the wrong key or cluster name.
+/* Explains why a node appears to be offline if its heartbeats arrive with the wrong key or cluster name.
  *
- * Rejected packets are not authenticated, so they affect messages only, never a decision. */
+ * Rejected packets are not authenticated, so they affect only messages, and never a decision. */
 #include "core/core.h"
 
 #include "base/text.h"
 
-/* The transport reports each node's rejected packets once a minute. */
+/* How long a rejection counts as recent. The transport reports each node's rejected packets once a minute. */
 #define REPORT_VALID span_s(70)
 #define QUIET_MIN    span_s(3)
 
@@ -25,7 +25,7 @@ static void describe(const struct core *core, enum packet_refusal why, struct st
                 core->config->key_path);
 }
 
-/* Whether the node's packets were rejected recently, and none has been accepted since. */
+/* Returns whether the node's packets were rejected recently, and none has been accepted since. */
 static bool is_current(const struct core *core, int node, instant now)
 {
         const struct core_mismatch *m = &core->mismatch[node];

@@ -1,4 +1,5 @@
-/* What the copies of promotable agents know of each other: records of the board, which every node has. */
+/* Stores the named values that the instances of promotable OCF agents share between nodes (struct
+ * engine_notes). Each value is a record of the replicated alert state, which every node has. */
 #include "core/watch.h"
 
 #include "base/text.h"
@@ -8,7 +9,8 @@
 #include <stdio.h>
 #include <string.h>
 
-/* A record is the name, its end, and the text. */
+/* Returns the valid record with this name, or NULL. A record consists of the name and the value, each
+ * terminated by a NUL. */
 static const struct board_record *find(const struct core *core, const char *name)
 {
         const struct board_record *r =

@@ -1,7 +1,9 @@
-/* `notify` of groups: a program on each node hears what part this node has in the group, as keepalived's do.
+/* Runs the `notify` program of a group whenever this node's role in the group changes. The interface is that
+ * of keepalived's notify scripts.
  *
- * Nothing waits for it. One runs at a time for each group, and the last call always says what is: what comes
- * and goes while one runs is not told. */
+ * Starting and stopping a group never waits for the program. At most one call runs at a time for each group,
+ * and the last call always reports the current role. A role that begins and ends while a call is running is
+ * not reported. */
 #include "core/notify.h"
 
 #include "base/log.h"
@@ -14,10 +16,11 @@
 #include <string.h>
 
 #define ARGUMENTS  64
-#define RUN_MAX_MS 60000 /* then it is ended */
-#define END_MAX_MS 5000  /* how long a node that leaves waits for the last calls */
+#define RUN_MAX_MS 60000 /* the program is killed after this time */
+#define END_MAX_MS 5000  /* how long a leaving node waits for the final calls */
 
-/* When a split ends, both nodes still run the group for a moment. Only the one that keeps it may repeat MASTER. */
+/* When a split brain ends, both nodes still run the group for a moment. The delay ensures that only the node
+ * that keeps the group repeats MASTER. */
 #define REPEAT_AFTER span_s(1)
 
 enum part { PART_UNTOLD, PART_BACKUP, PART_MASTER, PART_FAULT, PART_STOP };
@@ -25,18 +28,18 @@ static const char *const part_names[] = {"", "BACKUP", "MASTER", "FAULT", "STOP"
 
 struct notified {
         struct core *core;
-        uint32_t group; /* 0: free */
+        uint32_t group; /* group ID; 0: unused entry */
         enum part told;
-        bool repeat; /* MASTER is to be called again at `repeat_at` */
+        bool repeat; /* MASTER must be reported again at `repeat_at` */
         instant repeat_at;
-        struct child *child; /* NULL: none runs */
+        struct child *child; /* the running program, or NULL */
         instant since;
 };
 
 struct notifier {
         struct notified group[GROUPS_MAX];
         uv_timer_t end;
-        void (*left)(struct core *core); /* NULL: this node is not leaving */
+        void (*left)(struct core *core); /* NULL unless this node is leaving */
 };
 
 static const char *name_of(const struct core *core, uint32_t group)
@@ -97,7 +100,8 @@ static enum part part_of(const struct core *core, int group, enum part before)
 
 static void on_ended(void *user, int status);
 
-/* keepalived's four arguments behind its own. */
+/* Starts the program, with the four arguments of keepalived appended to the configured ones. Returns 0 or a
+ * negative errno. */
 static int call(struct core *core, int group, struct notified *n)
 {
         const struct config_group *g = &core->config->group[group];

@@ -1,3 +1,4 @@
+/* Compares an operator's command with the replicated state. Used by command.c. */
 #include "core/order_effect.h"
 
 static bool flag_is_set_to(bool is_on, span left, bool on, const struct order *o)

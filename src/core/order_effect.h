@@ -1,7 +1,8 @@
-/* order_effect.h - whether an operator's command changes anything. */
+/* Determines whether an operator's command would change anything, so that the response can say so. */
 #pragma once
 
 #include "cluster/cluster.h"
 
-/* True if the replicated state already is what the command requests. A command that sets a time limit always has an effect. */
+/* Returns true if the replicated state already matches what the command requests. A command that sets a time
+ * limit always counts as a change. */
 bool order_is_in_effect(const struct document *d, const struct order *o);

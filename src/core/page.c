@@ -1,5 +1,6 @@
-/* The page that libhaven reads (lib/page.h): what this node holds, and until when. A file in memory that
- * anybody may map: so nobody has to ask the core, however many there are. */
+/* Writes the status file that libhaven reads (lib/page.h). The file lists the groups and locks that this node
+ * holds, and when its lease expires. Any program can map the file into memory, so any number of readers can
+ * use it without contacting haven-core. */
 #include "core/core.h"
 
 #include "base/file.h"
@@ -16,19 +17,21 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* A core that wakes late is not dead: its supervisor gives it a second, then starts another. */
+/* How long after its planned wakeup haven-core still counts as running. The supervisor allows a delayed
+ * haven-core one second, and then starts a new one. */
 #define AWAKE_MARGIN span_s(3)
-/* Programs have to end before the supervisor would make them: a lease that is not renewed by then is as good
- * as over. It is at each heartbeat. */
+/* The status file shows the lease as ending up to this much earlier, so that programs stop before the
+ * supervisor would kill them. The lease is renewed with every heartbeat, so one that has not been renewed by
+ * then is about to expire anyway. */
 #define LEASE_MARGIN span_ms(20)
 
 struct page_writer {
         int fd;
         struct page *page;
-        struct page_list next; /* as it is going to be */
+        struct page_list next; /* the list that is being prepared */
 };
 
-/* NULL: there is no room for it. */
+/* Maps the file. Returns NULL on failure. */
 static struct page *page_map(int fd)
 {
         void *map = mmap(NULL, sizeof(struct page), PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
@@ -36,7 +39,8 @@ static struct page *page_map(int fd)
         return map == MAP_FAILED ? NULL : map;
 }
 
-/* What the core before this one has written: who has it mapped goes on reading it. */
+/* Reuses the file of the previous haven-core, so that programs that have mapped it keep receiving updates.
+ * Returns 0 or a negative errno. */
 static int page_take(const char *path, struct page_writer *w)
 {
         struct stat st;
@@ -66,7 +70,8 @@ static int page_make(const char *path, struct page_writer *w)
         w->fd = open(fresh, O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC, 0644);
         if (w->fd == -1)
                 return -errno;
-        /* all of it has memory now: a full file system would else kill whoever writes there later */
+        /* Allocate all blocks in advance. On a full file system, a later write to the mapping would otherwise
+         * raise SIGBUS. */
         int error = -posix_fallocate(w->fd, 0, sizeof(struct page));
         if (!error && fchmod(w->fd, 0644) == -1)
                 error = -errno;
@@ -99,12 +104,12 @@ void core_page_open(struct core *core)
         char path[PATH_SIZE];
 
         if (!w)
-                abort(); /* the next core may find some memory */
+                abort(); /* Out of memory; the supervisor restarts this process. */
         int error = path_join(core->options.run_dir, PAGE_FILE, path);
         if (!error && page_take(path, w) < 0)
                 error = page_make(path, w);
         if (error || !w->page) {
-                if (core->page_error != error) /* it is tried every two seconds */
+                if (core->page_error != error) /* Log each error once; this is retried every two seconds. */
                         log_warning("cannot create %s/%s: %s; 'haven active' and libhaven will report no "
                                     "active group on this node",
                                     core->options.run_dir, PAGE_FILE, strerror(-error));
@@ -124,8 +129,7 @@ void core_page_look(struct core *core)
         if (path_join(core->options.run_dir, PAGE_FILE, path) < 0 || access(path, F_OK) == 0 ||
             errno != ENOENT)
                 return;
-        core_page_close(
-                core, false); /* who has it mapped sees that it has no name any more, and looks for another */
+        core_page_close(core, false); /* Readers notice that their file is unlinked, and open the new one. */
         core_page_open(core);
         core_page_write(core);
 }
@@ -167,7 +171,8 @@ static void write_group(struct core *core, int group, struct page_group *to)
         text_copy(to->name, sizeof(to->name), g->name);
         to->everywhere = g->everywhere;
         to->state = state_here(core, group, t);
-        /* what runs here runs under the epoch that it was started with, whatever came after */
+        /* A group that runs here keeps the epoch with which it was started, even if the replicated state has
+         * a newer one. */
         struct epoch e = a ? a->epoch : (struct epoch){0};
         if (t && to->state != HAVEN_AWAY && !g->everywhere)
                 e = t->epoch;
@@ -176,7 +181,7 @@ static void write_group(struct core *core, int group, struct page_group *to)
                 text_copy(to->node, sizeof(to->node), core->config->node[a->owner].name);
 }
 
-/* Locks that programs on this node have, behind the groups. */
+/* Appends the locks that programs on this node hold to the list, after the groups. */
 static void write_locks(const struct core *core, struct page_list *list)
 {
         const struct cluster_promise *p = cluster_promise(core->brain);
@@ -211,12 +216,13 @@ void core_page_write(struct core *core)
                 w->page->list[(serial + 1) % 2] = w->next;
                 atomic_store(&w->page->serial, serial + 1);
         }
-        /* after the groups: a new lease never covers what the last one has lost */
+        /* Publish the lease after the list, so that a new lease never covers a group that was lost under the
+         * previous lease. */
         struct timing t = cluster_timing(core->brain);
         span margin = span_min(LEASE_MARGIN, span_min(t.again, span_us(t.heartbeat.us / 4)));
         atomic_store(&w->page->until_us, instant_sub(cluster_promise(core->brain)->lease_end, margin).us);
         if (differs)
-                futimens(w->fd, NULL); /* wakes who waits for it (inotify) */
+                futimens(w->fd, NULL); /* Wakes the readers that wait with inotify. */
 }
 
 void core_page_awake(struct core *core, instant due)

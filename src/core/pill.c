@@ -1,5 +1,5 @@
-/* Poison pills: what haven-fence-disk needs to give one, and haven-pill, which takes those that are for us.
- */
+/* Poison pills in haven-core. Provides the data that haven-fence-disk needs to write a pill for another node,
+ * and runs haven-pill, which reads the pills for this node. */
 #include "core/core.h"
 
 #include "base/log.h"
@@ -16,11 +16,12 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define PILL_MARK  "pill.taken" /* in the run directory: the boot that ends */
+/* File in the run directory with the ID of the boot during which a pill was received. */
+#define PILL_MARK  "pill.taken"
 #define PILL_LOCK  "pill.lock"
 #define PILL_RETRY span_s(2)
 
-/* --- to give --- */
+/* --- Sending pills --- */
 
 void core_pill_tell(struct core *core)
 {
@@ -35,10 +36,10 @@ void core_pill_tell(struct core *core)
         sodium_memzero(&pill, sizeof(pill));
 }
 
-/* --- to take --- */
+/* --- Receiving pills --- */
 
-/* The supervisor was killed after a pill was taken and before it could reset the machine: others count on
- * that. */
+/* Requests a reset if a pill has been received since the machine booted. This happens if the supervisor was
+ * killed before it could reset the machine. The other nodes rely on that reset. */
 static void reset_if_taken(struct core *core, const char *mark)
 {
         uint8_t noted[PILL_BOOT], boot[PILL_BOOT];
@@ -128,12 +129,13 @@ static void start(struct core *core)
 static void stop(struct core *core)
 {
         if (core->pill)
-                child_forget(core->pill, 2000); /* it ends when it sees the socket closed */
+                child_forget(core->pill, 2000); /* haven-pill exits when its socket is closed. */
         forget(core);
         core->pill_due = INSTANT_LONG_AGO;
 }
 
-/* A frozen core is not needed for it; one that runs lets the supervisor know at once. */
+/* Handles haven-pill's report of a received pill. The reset also happens if haven-core hangs, but a running
+ * haven-core records an event and wakes the supervisor immediately. */
 static void hear(struct core *core)
 {
         uint8_t from;
@@ -165,7 +167,7 @@ void core_pill_turn(struct core *core)
         start(core);
 }
 
-/* --- for the core --- */
+/* --- Setup and shutdown --- */
 
 int core_pill_open(struct core *core, const struct keyring *keys)
 {

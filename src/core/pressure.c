@@ -1,3 +1,4 @@
+/* Reads /proc/pressure for the events of haven-core. */
 #include "core/pressure.h"
 
 #include "base/file.h"
@@ -6,9 +7,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define WORTH_SAYING 10.0 /* percent; a busy machine has as much all day */
+#define WORTH_SAYING 10.0 /* percent; less than this is normal on a busy machine */
 
-/* The share of the last ten seconds in which somebody had to wait for it. */
+/* Returns the percentage of the last ten seconds in which some task was waiting for the resource, or 0 if it
+ * is unknown. */
 static double some_avg10(const char *resource)
 {
         char path[64], line[512];

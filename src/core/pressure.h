@@ -1,10 +1,11 @@
-/* pressure.h - how much this machine itself was held up lately, for beside every time-out: slow is not dead.
+/* Describes how much this machine was recently stalled by a lack of CPU, I/O or memory. The description is
+ * added to events about timeouts, to help distinguish an overloaded node from a failed one.
  *
- * Source: pressure stall information, Documentation/accounting/psi.rst of the kernel. */
+ * The source is the kernel's pressure stall information (Documentation/accounting/psi.rst). */
 #pragma once
 
 #include <stddef.h>
 
-/* " (held up here: cpu 23%, io 4% of the last 10 s)", or "" when there is next to none or the kernel does not
- * say. */
+/* Stores a string such as " (resource pressure on this node: cpu 23%, io 14% of the last 10 s)". Stores "" if
+ * the pressure is low or the kernel does not report it. */
 void pressure_text(char *text, size_t size);

@@ -1,4 +1,5 @@
-/* Collects the problems of this node, exchanges them with the other nodes, and merges all reports into one list. */
+/* Collects the problems of this node, exchanges them with the other nodes, and merges all reports into one
+ * list. */
 #include "core/problems.h"
 
 #include "base/log.h"
@@ -12,7 +13,7 @@
 #include <stdlib.h>
 
 #define COLLECT_EVERY  span_s(1)
-#define REPORT_MAX_AGE span_s(20) /* and at least 20 heartbeats */
+#define REPORT_MAX_AGE span_s(20) /* extended to 20 heartbeat intervals if that is longer */
 
 _Static_assert(NODES_MAX <= PROBLEM_PEERS_MAX && NAME_SIZE <= PROBLEM_NAME_SIZE,
                "a problem can name every node");
@@ -21,7 +22,7 @@ struct problems {
         struct problem_table *table;
         struct problem_exchange *exchange;
         struct problem_list own, cluster;
-        struct incarnation incarnation[NODES_MAX]; /* of each node, when its report was last examined */
+        struct incarnation incarnation[NODES_MAX]; /* each node's incarnation at the last collection */
         struct health_marks marks;
         instant due;
         uint32_t recheck;
@@ -80,7 +81,8 @@ static const struct problem_list *report_of(const struct core *core, int node, i
         return problem_exchange_report(core->problems->exchange, node, now, max_age);
 }
 
-/* A report describes one run of haven-core on a node that is online. Any other report is discarded. */
+/* Discards the report of each node that is offline or whose haven-core has restarted. Raises a problem for
+ * each online node that has no report. */
 static void examine_reports(struct core *core, const struct problem_sink *to)
 {
         struct problems *p = core->problems;
@@ -148,7 +150,7 @@ static void collect(struct core *core)
                                         .wall_us = wall_now_us(),
                                         .recheck = p->recheck};
 
-        p->due = INSTANT_NEVER; /* a probe may complete at once and cause a turn */
+        p->due = INSTANT_NEVER; /* Prevents recursion if a probe completes immediately and causes a turn. */
         text_format(object, sizeof(object), "node %s", to.node);
         examine_reports(core, &to);
         ask_sources(core, &to);
@@ -167,7 +169,7 @@ void core_problems_turn(struct core *core)
                 return;
         if (instant_reached(instant_now(), core->problems->due))
                 collect(core);
-        if (core->problems->due.us != INSTANT_NEVER.us) /* not during a collection or a reload */
+        if (core->problems->due.us != INSTANT_NEVER.us) /* Skip this during a collection or a reload. */
                 core_health_turn(core);
 }
 

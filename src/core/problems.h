@@ -1,30 +1,35 @@
-/* problems.h - the cluster's list of problems: what this node observes, merged with the reports of the other nodes. */
+/* The cluster's list of problems in haven-core: the problems that this node observes, merged with the reports
+ * of the other nodes. */
 #pragma once
 
 #include "base/bytes.h"
 #include "core/core.h"
 #include "problem/list.h"
 
-/* 0 or -ENOMEM. */
+/* Returns 0 or -ENOMEM. */
 int core_problems_open(struct core *core);
 void core_problems_close(struct core *core);
-/* After each turn. Collects this node's problems if a second has passed. */
+/* Collects this node's problems if a second has passed since the last collection. Called in each turn. */
 void core_problems_turn(struct core *core);
-/* No problems are collected between these calls, while parts of the core still use the previous configuration. */
+/* No problems are collected between these two calls. A reload uses them while some modules still have the
+ * previous configuration. */
 void core_problems_suspend(struct core *core);
 void core_problems_resume(struct core *core);
-/* Makes all readiness checks of this node run again at once. */
+/* Makes all readiness checks of this node run again immediately. */
 void core_problems_recheck(struct core *core);
-/* The cluster's list as of the last collection, in the order of problem_list_rank(). Valid until the next collection. */
+/* Returns the cluster's list as of the last collection, sorted by problem_list_rank(). The list is valid
+ * until the next collection. */
 const struct problem_list *core_problems(const struct core *core);
-/* Collects this node's problems now, and copies the cluster's list. */
+/* Collects this node's problems, if that is currently possible, and copies the cluster's list into the
+ * view. */
 void core_problems_view(struct core *core, struct view *v);
-/* The part of a heartbeat that carries problem reports. False: there is nothing to send. */
+/* These functions write and read the problem reports that are attached to heartbeats. core_problems_write()
+ * returns false if there is nothing to send. */
 bool core_problems_write(struct core *core, int node, struct writer *w);
 void core_problems_read(struct core *core, int node, struct reader *r);
 
-/* The sources of problems. Each is called in every collection, with a sink that names this node and no group. A source must not
- * block and must not call core_event(). */
+/* The sources of problems. Each is called in every collection, with a sink that names this node and no group.
+ * A source must not block and must not call core_event(). */
 void core_monitoring_problems(struct core *core, const struct problem_sink *to);
 void core_web_problems(struct core *core, const struct problem_sink *to);
 void core_node_problems(const struct core *core, const struct problem_sink *to);

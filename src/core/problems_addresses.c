@@ -1,8 +1,10 @@
-/* Problems of the interfaces and gateways that virtual IPs share, and the decision that this node is cut off from its clients.
+/* Raises the problems of the interfaces and gateways that virtual IPs use, and decides whether this node is
+ * cut off from its clients.
  *
- * A node whose gateway does not reply compares itself with the other nodes. Every node reports a silent gateway at once, as an
- * unconfirmed problem, and probes it every second while another node reports it. A node that stays without that problem for
- * several seconds therefore reaches the gateway. Only then do the groups move. */
+ * A node whose gateway does not reply compares itself with the other nodes. Every node reports an
+ * unresponsive gateway immediately, as an unconfirmed problem, and probes the gateway every second while
+ * another node reports it. If a node does not report the problem for several seconds, it must therefore be
+ * able to reach the gateway. Only then do the groups move. */
 #include "core/problems.h"
 
 #include "base/text.h"
@@ -17,8 +19,10 @@
 /* Each probe that fails while another node reaches the gateway adds evidence. Probes are one second apart. */
 #define EVIDENCE_NEEDED    16
 #define EVIDENCE_LINK_UP   1
-#define EVIDENCE_LINK_DOWN 4 /* heartbeats from that node do not arrive on the interface either */
-#define EVIDENCE_NEW       8 /* the gateway has never replied, and no group has to move: prevents a failback */
+#define EVIDENCE_LINK_DOWN 4 /* if that node's heartbeats do not arrive on the interface either */
+/* Applies if the gateway has never replied and no group has to move. A quick decision prevents a failback to
+ * this node. */
+#define EVIDENCE_NEW 8
 
 #define INTERFACE_FAULTS_MAX 32
 
@@ -73,7 +77,8 @@ static bool is_online(const struct core *core, int node, instant now)
         return cluster_node(core->brain, (uint8_t)node, now, text, sizeof(text)) != NODE_OFFLINE;
 }
 
-/* A fault that affects several groups is one problem, which names no group. */
+/* Returns a sink for a fault that affects `groups`. A fault that affects several groups is one problem, which
+ * names no group. */
 static struct problem_sink sink_for(const struct core *core, const struct problem_sink *to, uint64_t groups,
                                     const char *object)
 {
@@ -85,13 +90,15 @@ static struct problem_sink sink_for(const struct core *core, const struct proble
         return about;
 }
 
-/* Whether `disqualifies` would apply to exactly these groups. */
+/* Returns whether setting `disqualifies` would affect exactly these groups. A problem can name either one
+ * group or all groups of the node. */
 static bool can_disqualify(const struct core *core, uint64_t groups)
 {
         return __builtin_popcountll(groups) == 1 || groups == groups_of(core, core->self);
 }
 
-/* The first unicast heartbeat link on the interface, or -1. With a family, only a link of that family. */
+/* Returns the first unicast heartbeat link on the interface, or -1. If `family` is not 0, only links of that
+ * address family are considered. */
 static int link_on(struct core *core, const char *device, sa_family_t family)
 {
         char name[TAKEOVER_NAME];
@@ -106,7 +113,7 @@ static int link_on(struct core *core, const char *device, sa_family_t family)
         return -1;
 }
 
-/* --- roles and interfaces --- */
+/* --- Address roles and interfaces --- */
 
 struct interface_faults {
         size_t count;
@@ -165,7 +172,8 @@ static enum address_holder holder_of(const struct core *core, int group, instant
         }
         for (size_t i = 0; state == GROUP_STOPPED && i < g->node_count; i++)
                 if (!is_online(core, g->node[i], now))
-                        return HOLDER_UNKNOWN; /* the group may run on the other side of a partition */
+                        /* The group may be running on the other side of a partition. */
+                        return HOLDER_UNKNOWN;
         return state == GROUP_STOPPED ? HOLDER_NOBODY : HOLDER_UNKNOWN;
 }
 
@@ -191,16 +199,16 @@ static void assign_roles(struct core *core, int group, instant now, struct inter
                 if (peer)
                         role.peer = *peer;
                 else if (holder == HOLDER_PEER)
-                        role.holder = HOLDER_UNKNOWN; /* the active node's own check remains */
+                        role.holder = HOLDER_UNKNOWN; /* Only the active node's own check applies then. */
                 address_set_role(a, &role);
                 if (bit && !address_carrier(a))
                         add_interface_fault(faults, r, a, bit);
         }
 }
 
-/* --- gateways --- */
+/* --- Gateways --- */
 
-/* Whether the node's report mentions the neighbor. */
+/* Returns whether the node reports a problem with the neighbor named by `object`. */
 static bool reports(const struct core *core, int node, const char *object)
 {
         const struct problem_list *list = core_problems(core);
@@ -212,7 +220,8 @@ static bool reports(const struct core *core, int node, const char *object)
         return false;
 }
 
-/* Whether the node would not report a silent gateway: its report is missing, or it has no usable interface or gateway. */
+/* Returns whether the node would fail to report an unresponsive gateway, because its report is missing or it
+ * has no usable interface or gateway. */
 static bool cannot_tell(const struct core *core, int node, uint64_t groups)
 {
         const struct problem_list *list = core_problems(core);
@@ -251,7 +260,8 @@ static bool link_is_down(const struct core *core, int node, int link, instant no
         return state != LINK_UP && state != LINK_LATE;
 }
 
-/* Serial and disk links carry no problem reports, so the last report of a node that is heard only there may be outdated. */
+/* Returns whether a network link to the node works. Serial and disk links carry no problem reports, so the
+ * last report of a node that is reachable only over them may be outdated. */
 static bool receives_reports(const struct core *core, int node, instant now)
 {
         for (int link = 0; link < (int)core->config->link_count; link++) {
@@ -323,7 +333,8 @@ static void examine_neighbor(struct core *core, const struct problem_sink *to, s
                 p->severity = SEVERITY_SERVICE_DOWN;
 }
 
-/* A node that has no gateway must say so, or the others would conclude that it reaches theirs. */
+/* Raises a problem if this node has no gateway while another node reports that its own is unreachable. The
+ * other node would otherwise conclude that this node can reach that gateway. */
 static void report_lack_of_gateway(const struct core *core, const struct problem_sink *to, uint64_t groups)
 {
         const struct problem_list *list = core_problems(core);
@@ -359,7 +370,7 @@ void core_address_problems(struct core *core, const struct problem_sink *to)
         for (size_t i = 0; i < faults.count; i++)
                 raise_interface_fault(core, to, &faults.item[i]);
         for (struct neighbor *n = survey_collect(core->takeover, to->now); n; n = n->next) {
-                n->groups &= groups; /* a reload may have removed groups since the last round */
+                n->groups &= groups; /* A reload may have removed groups since the last round. */
                 examine_neighbor(core, to, n);
                 has_gateway = true;
         }

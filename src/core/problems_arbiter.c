@@ -1,11 +1,11 @@
-/* Problems that would keep this node from obtaining the arbiter's vote. The fence arbiter has no state of its own: its
- * problems are those of the fence devices. */
+/* Raises the problems that would keep this node from obtaining the arbiter's vote. The fence arbiter has no
+ * state of its own, so its problems are those of the fence devices. */
 #include "core/arbiter_diagnosis.h"
 #include "core/problems.h"
 
 #include "base/text.h"
 
-#define RESPONSE_MAX_AGE span_s(3) /* and at least two failure timeouts */
+#define RESPONSE_MAX_AGE span_s(3) /* extended to two failure timeouts if that is longer */
 
 static const struct problem_type arbiter_unreachable = {
         .code = "arbiter-unreachable",
@@ -35,7 +35,8 @@ static const struct problem_type arbiter_unwritable = {
         .remedy = "make the arbiter's storage writable, and free space on it",
 };
 
-/* A new arbiter has no state either, until the leader admits it one failure timeout later. */
+/* The delay is long because a new arbiter also has no state, until the leader admits it after one failure
+ * timeout. */
 static const struct problem_type arbiter_state_lost = {
         .code = "arbiter-state-lost",
         .severity = SEVERITY_REDUNDANCY_LOST,

@@ -1,4 +1,5 @@
-/* Problems of the mechanisms that stop a failed node: fence devices, the watchdog and the eBPF lease filter. */
+/* Raises the problems of the mechanisms that stop a failed node: fence devices, the watchdog and the eBPF
+ * lease filter. */
 #include "core/problems.h"
 
 #include "base/text.h"
@@ -69,7 +70,8 @@ static void check_devices(struct core *core, const struct problem_sink *to)
         struct prober_view view = {.config = core->config};
         char text[NOTE_TEXT];
 
-        /* A poison pill check writes to this node's place on the disk, which requires a final node number. */
+        /* The check of a poison pill device writes to this node's slot on the disk, so the node's index must
+         * be final. */
         if (!core_numbered(core))
                 return;
         for (uint8_t i = 0; core->config->fence_count && i < (uint8_t)core->config->node_count; i++) {
@@ -126,7 +128,7 @@ static bool needs_filter(const struct config_group *g, int node)
         return false;
 }
 
-/* With gate = try, a system that does not permit the filter at all has no problem. */
+/* With `gate = try`, no problem is raised if the system does not permit the filter at all. */
 static void check_lease_filter(const struct core *core, const struct problem_sink *to)
 {
         const struct config *c = core->config;

@@ -1,4 +1,5 @@
-/* Problems of the groups: their state in the cluster, and their resources and health checks on this node. */
+/* Raises the problems of groups, based on their state in the cluster and on their resources and health checks
+ * on this node. */
 #include "core/problems.h"
 
 #include "base/text.h"
@@ -8,7 +9,7 @@
 
 #include <string.h>
 
-#define ASYNCHRONOUS_LAG span_s(300) /* in addition to a configured delay */
+#define ASYNCHRONOUS_LAG span_s(300) /* acceptable lag, in addition to a configured delay */
 
 static const struct problem_type group_failed = {
         .code = "group-failed",
@@ -89,7 +90,8 @@ static enum node_state node_state(const struct core *core, uint8_t node, instant
         return cluster_node_status(core->brain, node, now, &reason);
 }
 
-/* The time that the configuration allows for stopping and starting the group and the groups that it depends on. */
+/* Returns the time that the configuration allows for stopping and starting the group and the groups that it
+ * depends on. */
 static span transition_limit(const struct core *core, int group)
 {
         uint64_t groups = core->settings->group[group].after | 1ULL << group;
@@ -103,7 +105,7 @@ static span transition_limit(const struct core *core, int group)
         return span_us(us);
 }
 
-/* Whether the state normally ends without an administrator. */
+/* Returns whether the state is temporary and normally ends without an operator's action. */
 static bool is_transition(enum group_state state, enum code code)
 {
         switch (code) {
@@ -127,7 +129,8 @@ static struct problem *raise_state(const struct core *core, int group, enum grou
                                                                                   : &group_not_running;
         struct problem *p;
 
-        /* Such a reason already names the state, and its second clause is the remedy. */
+        /* A reason of this form already names the state. The part after the semicolon is advice, which the
+         * remedy replaces. */
         if (failed && strncmp(reason->text, "failed on ", strlen("failed on ")) == 0)
                 p = problem_raise(to, type, "%s has %.*s", to->group, (int)strcspn(reason->text, ";"),
                                   reason->text);
@@ -150,7 +153,8 @@ static struct problem *raise_state(const struct core *core, int group, enum grou
         return p;
 }
 
-/* Raises a problem for each node that should run the group and does not. A failure record is a problem of its own. */
+/* Raises a problem for each node that should run the `everywhere` group but does not. Failure records are
+ * reported separately. */
 static void examine_everywhere(const struct core *core, int group, const struct state_reason *overall,
                                const struct problem_sink *to)
 {
@@ -207,7 +211,8 @@ static void examine_failure_records(const struct core *core, int group, uint64_t
         }
 }
 
-/* Only the replica's own node knows its lag. */
+/* Raises a problem if this node's asynchronous replica is outdated. Only the replica's own node knows its
+ * lag. */
 static void examine_asynchronous(const struct core *core, int group, const struct problem_sink *to)
 {
         const struct copy_view *own = engine_copy(core->engine, group);
@@ -215,7 +220,7 @@ static void examine_asynchronous(const struct core *core, int group, const struc
 
         about.node = core->config->node[core->self].name;
         span delay = config_replica_on(config_copy(&core->config->group[group]), about.node).delay;
-        if (!own || !own->heard) /* data-state-unknown */
+        if (!own || !own->heard) /* The problem data-state-unknown covers this case. */
                 return;
         if (own->is.lag == DATA_LAG_UNKNOWN)
                 problem_raise(&about, &replica_outdated,
@@ -261,7 +266,7 @@ static void examine_replicas(const struct core *core, int group, uint8_t primary
         }
 }
 
-/* `to` names the group and no node. */
+/* Raises the problems that follow from the group's state in the cluster. `to` names the group and no node. */
 static void examine_state(const struct core *core, int group, const struct problem_sink *to)
 {
         const struct cluster_group *g = &core->settings->group[group];
@@ -272,20 +277,21 @@ static void examine_state(const struct core *core, int group, const struct probl
         if (a)
                 examine_failure_records(core, group, a->failed, to);
         if (reason.code == CODE_IN_MAINTENANCE)
-                return; /* it is not expected to run, and its maintenance is listed */
+                return; /* The group is not expected to run, and its maintenance is listed separately. */
         if (state == GROUP_UNKNOWN)
                 return; /* node-detached covers the group */
         if (g->everywhere)
                 examine_everywhere(core, group, &reason, to);
         else if (!cluster_has_lease(core->brain, to->now))
-                return; /* no-quorum covers the group, and this node's state may be outdated */
+                return; /* The problem no-quorum covers this, and the local state may be outdated. */
         else if (state != GROUP_STARTED)
                 raise_state(core, group, state, &reason, to);
         else if (g->copies && a)
                 examine_replicas(core, group, a->owner, to);
 }
 
-/* A group that an operator has stopped matters only if this node cannot stop it. */
+/* Examines a group that an operator has stopped. Such a group has a problem only if this node cannot stop
+ * it. */
 static void examine_stopped(const struct core *core, int group, const struct problem_sink *to)
 {
         static const struct state_reason reason = {
@@ -320,7 +326,7 @@ static void examine_resources(const struct core *core, int group, const struct p
         }
 }
 
-/* NULL if the general remedy applies. */
+/* Returns a specific remedy for the reason of a failed check, or NULL if the general remedy applies. */
 static const char *check_remedy(enum reason reason)
 {
         if (reason == REASON_BAD_STATUS || reason == REASON_MISMATCH || reason == REASON_BAD_ANSWER)

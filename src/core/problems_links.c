@@ -1,4 +1,5 @@
-/* Problems of the heartbeat links. A link between several nodes has one problem for each code, whichever nodes observe it. */
+/* Raises the problems of the heartbeat links. Each link has at most one problem for each code, regardless of
+ * which nodes observe it. */
 #include "core/problems.h"
 
 #include "base/text.h"
@@ -6,14 +7,15 @@
 
 #include <string.h>
 
-/* By how much a failover can enlarge a heartbeat with the replicated state. For a group: a former owner that might still
- * run it, the source of a move, a failure mark and a sealed epoch. For a node: its fencing state. */
+/* Number of bytes by which a failover can enlarge the replicated state in a heartbeat. A group can gain a
+ * former owner that might still run it, the source of a move, a failure record and a sealed epoch. A node can
+ * gain its fencing state. */
 #define GROWTH_PER_GROUP 51
 #define GROWTH_PER_NODE  14
 
 #define SAMPLE_EVERY        span_ms(900)
 #define RECENT_SAMPLES      ((1ULL << 40) - 1)
-#define INTERRUPTIONS_LIMIT 5 /* in the recent samples */
+#define INTERRUPTIONS_LIMIT 5 /* within RECENT_SAMPLES */
 
 static const struct problem_type link_down = {
         .code = "link-down",
@@ -68,15 +70,18 @@ static const struct problem_type link_cluster_mismatch = {
                 "use the same cluster name on all nodes, and restart havend on each node where the name changed",
 };
 
-/* One bit for each sample, the newest in bit 0. A bit is set if the link was not up. */
+/* The recent samples of each link to each node, with the newest in bit 0. A bit is set if the link was not
+ * up. */
 static uint64_t history[NODES_MAX][LINKS_MAX];
 static instant next_sample;
 
-/* The replicated state and piggybacked data are each sent again if they are lost, so the links need not carry both in
- * one packet. */
+/* Returns the most bytes that a heartbeat must be able to carry in addition to its usual contents. The
+ * replicated state and the other attached data are each sent again if they are lost, so a link need not carry
+ * both in one packet. */
 static size_t largest_addition(const struct core *core)
 {
-        static uint8_t bytes[DOCUMENT_BYTES_MAX]; /* large; the core has one thread */
+        /* Static because it is large; only the event loop uses it. */
+        static uint8_t bytes[DOCUMENT_BYTES_MAX];
         const struct document *d = cluster_document(core->brain);
         int n = document_encode(d, bytes, sizeof(bytes));
         size_t state = (n > 0 ? (size_t)n : sizeof(bytes)) + GROWTH_PER_GROUP * (size_t)d->group_count +
@@ -85,7 +90,7 @@ static size_t largest_addition(const struct core *core)
         return state > POST_MAX ? state : POST_MAX;
 }
 
-/* Whether the link's failure is the consequence of a problem that is listed already. */
+/* Returns whether the link's failure is the consequence of a problem that is already listed. */
 static bool is_explained(const struct core *core, int node, int link, const char *object)
 {
         const struct problem_list *list = core_problems(core);
@@ -106,7 +111,7 @@ static int interruptions(uint64_t samples)
         return __builtin_popcountll(samples & ~(samples >> 1) & RECENT_SAMPLES);
 }
 
-/* "alpha (10.0.0.1)": the node's end of the link to `other`. */
+/* Describes the node's end of the link to `other`, for example "alpha (10.0.0.1)". Returns `text`. */
 static const char *end_name(const struct config *c, int link, int node, int other,
                             char text[static PROBLEM_OBJECT_SIZE])
 {
@@ -124,7 +129,7 @@ static void examine_link(const struct core *core, int node, int link, enum link_
                          const struct problem_sink *to)
 {
         size_t dropped = transport_dropped_size(core->transport, node, link);
-        /* Serial lines and disks are slow by nature. */
+        /* Only network links are tested, because serial lines and disks are inherently slow. */
         bool unstable = config_link_ip(core->config, link, node) &&
                         interruptions(history[node][link]) >= INTERRUPTIONS_LIMIT;
         char here[PROBLEM_OBJECT_SIZE], there[PROBLEM_OBJECT_SIZE];
@@ -184,7 +189,8 @@ static void examine_rejections(const struct core *core, int node, const struct p
                               to->node, about.node);
 }
 
-/* Returns the other nodes that are online, one bit for each. The links to an offline node have no problems of their own. */
+/* Returns a mask of the other nodes that are online. For an offline node, only rejected heartbeats are
+ * reported, and not the individual links. */
 static uint32_t examine_nodes(const struct core *core, const struct problem_sink *to)
 {
         uint32_t online = 0;

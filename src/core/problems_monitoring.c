@@ -1,4 +1,4 @@
-/* Problems of watched services and of alert delivery. */
+/* Raises the problems of watched services and of alert delivery. */
 #include "core/problems.h"
 
 #include "base/text.h"
@@ -16,13 +16,14 @@ static const struct problem_type watch_unknown = {
         .remedy = "repair the check, or acknowledge the failure with 'haven ack'",
 };
 
-/* The hosts on which one service of a watch is in one state. */
+/* The hosts on which one service of a watch is in a given failure state. */
 struct failures {
         const struct watched *oldest;
         int count;
 };
 
-/* A failure behind a failed dependency is a consequence of the dependency's problem. */
+/* Returns whether the failure is not listed, because an operator has suppressed it or because it results from
+ * a failed dependency. */
 static bool is_suppressed(const struct watching *w, const struct watched *t, instant now)
 {
         return t->blocked || watches_marked(w->watches, t, MARK_ACKNOWLEDGED, now) ||
@@ -50,8 +51,8 @@ static void raise_failures(const struct watching *w, const struct failures *f, c
                            down ? "service" : "check", c->name, c->service[t->service].name);
 }
 
-/* Raises one problem for each service. Only the node that runs a watch has current results. The hosts of a service are
- * adjacent in the list. */
+/* Raises one problem for each service that has hosts in `state`. Only the node that runs a watch has current
+ * results. The hosts of a service are adjacent in the list. */
 static void raise_watches(const struct watching *w, enum watched_state state, const struct problem_sink *to)
 {
         struct failures f = {0};

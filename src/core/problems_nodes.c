@@ -1,4 +1,4 @@
-/* Problems of the nodes and of the quorum, taken from the cluster's state. */
+/* Raises the problems of the nodes and of the quorum, based on the state of the cluster state machine. */
 #include "core/problems.h"
 
 #include "base/text.h"
@@ -81,7 +81,7 @@ static void raise_offline(const struct core *core, int node, struct state_reason
                 problem_set_remedy(p, "%s", advice + strlen("; "));
                 return;
         }
-        /* The state's own text contains a duration, which would change the report every second. */
+        /* The reason's own text contains a duration, which would change the report every second. */
         const char *cause =
                 reason->code == CODE_NODE_UNREACHABLE ? "no heartbeats arrive from it" : reason->text;
         struct problem *p = problem_raise(to, &node_offline, "%s is offline: %.*s", to->node,
@@ -146,7 +146,7 @@ static void raise_cannot_vote(const struct state_reason *reason, const struct pr
                         to->node);
 }
 
-/* A node that cannot save its state has no vote, although it is online. */
+/* Sets a specific remedy if a node cannot save its state. Such a node has no vote, although it is online. */
 static void set_quorum_remedy(struct problem *p, const struct survival *s)
 {
         if (s->forgetful)
@@ -156,7 +156,7 @@ static void set_quorum_remedy(struct problem *p, const struct survival *s)
                         s->forgetful);
 }
 
-/* Returns whether the node is online. */
+/* Raises the node's problems, and returns whether the node is online. */
 static bool examine_node(const struct core *core, int node, const struct problem_sink *to)
 {
         char object[PROBLEM_OBJECT_SIZE];
@@ -204,7 +204,7 @@ static void examine_own_checks(const struct core *core, const struct problem_sin
         }
 }
 
-/* `to` names the cluster. `online` counts this node too. */
+/* `to` names the cluster. `online` is the number of online nodes, including this one. */
 static void examine_quorum(const struct core *core, int online, const struct problem_sink *to)
 {
         const char *self = core->config->node[core->self].name;
@@ -216,7 +216,7 @@ static void examine_quorum(const struct core *core, int online, const struct pro
         own.node = self;
         survival_text(&s, text, sizeof(text));
         if (cluster_has_lease(core->brain, to->now)) {
-                /* The last node that is online obviously has no vote to spare. */
+                /* It is not worth reporting that the last online node has no spare vote. */
                 if (code != CODE_QUORUM_REDUNDANT && online > 1)
                         set_quorum_remedy(problem_raise(to, &quorum_at_risk, "%s", text), &s);
         } else if (code == CODE_NO_QUORUM || code == CODE_QUORUM_READ_ONLY) {

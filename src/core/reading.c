@@ -1,5 +1,6 @@
-/* Groups that read another's database: a node is fit for them while its copy can be read and is not behind.
- * Where the database is written they are only if there is no better place. */
+/* Determines this node's eligibility for groups that read another group's database (setting `reads`). The
+ * node is eligible while its replica is readable and does not lag too much. The primary's node is used only
+ * if no better node is available. */
 #include "core/core.h"
 
 #include "config/replicas.h"
@@ -7,7 +8,9 @@
 
 #include <stdio.h>
 
-/* One that was too far behind comes back when it is well within the limit. A delayed replica never lags by less than its delay. */
+/* Returns whether the local replica's lag is within the group's limit. To prevent flapping, a replica that
+ * has exceeded the limit must get halfway from the limit to its minimum lag. That minimum is the configured
+ * delay, or zero. */
 static bool is_near(const struct core *core, const struct config_group *g, int read, const struct data_is *is,
                     bool was_far)
 {
@@ -31,7 +34,7 @@ static void look(struct core *core, int group)
                 core_health_read(core, group, READS_WELL,
                                  "the group is no longer configured to read from a database replica");
         } else if (!v || !v->heard) {
-                /* a core that was started anew keeps what runs until its database has been asked */
+                /* A restarted haven-core keeps a running group until the database has reported its state. */
                 if (!cluster_holds(core->brain, g->id))
                         core_health_read(
                                 core, group, READS_NOT,

@@ -1,5 +1,6 @@
-/* A new generation of the configuration: read beside the loop (fresh.h), compared, and only then put in place
- * of the old one. */
+/* Reloads the configuration of haven-core. The new configuration is read in a worker thread (fresh.h),
+ * compared with the current one and checked against the running cluster. Only then does it replace the
+ * current configuration. */
 #include "core/core.h"
 #include "core/detach.h"
 
@@ -16,28 +17,29 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define ANSWER_MAX (64 * 1024) /* of differences; what is more is counted */
+/* Maximum size of the list of differences in a response. Further lines are only counted. */
+#define ANSWER_MAX (64 * 1024)
 
 struct report {
         FILE *to;
         int mistakes;
-        bool check; /* only find out whether the reload would succeed */
+        bool check; /* only test whether the reload would succeed */
 };
 
-/* One `haven reload`, or one SIGHUP. */
+/* A queued request: one `haven reload`, one SIGHUP, or one test for `haven apply`. */
 struct waiting {
         struct waiting *next;
-        struct api_reply *reply; /* NULL: the log is told */
+        struct api_reply *reply; /* NULL: log the result instead */
         span confirm;
-        bool check; /* of PATH_CANDIDATE, for `haven apply` */
-        bool again; /* the file is read for it a second time */
+        bool check; /* only test PATH_CANDIDATE, for `haven apply` */
+        bool again; /* the file is being read a second time; see put_off() */
 };
 
 struct reload {
         struct core *core;
         struct fresh_reader *reader;
         uv_timer_t later;
-        struct waiting *first; /* whose file is read; the others are next */
+        struct waiting *first; /* the request whose file is being read; the others wait */
 };
 
 static void on_mistake(void *user, const char *file, int line, const char *text)
@@ -74,7 +76,8 @@ static bool keeps_what_runs(struct core *core, const struct config *fresh, FILE 
         return keeps;
 }
 
-/* With a new mirror that has no directory a group that runs would start nowhere. */
+/* Returns false, and prints the reason, if a running group gains a mirror whose directory does not exist. The
+ * group would then be unable to start on any node. */
 static bool has_directories(const struct core *core, const struct fresh *fresh, FILE *to)
 {
         bool has = true;
@@ -147,8 +150,8 @@ struct config *core_put_in_place(struct core *core, struct config *fresh, const 
                         "reload: cannot start haven-checker, so no health checks run on this node; check that haven-checker is installed, and reload again");
         int error = engine_reload(core->engine, fresh);
         if (error) {
-                /* half of it follows the new file: the next core reads that from the start and adopts what
-                 * runs */
+                /* Some resources already use the new configuration, so there is no way back. The next
+                 * haven-core reads the new file at startup and adopts the running resources. */
                 log_error(
                         "reload: could not update all resources (%s); restarting the haven-core process to apply the new configuration",
                         strerror(-error));
@@ -162,7 +165,7 @@ struct config *core_put_in_place(struct core *core, struct config *fresh, const 
         core_health_open(core, old);
         core_unfence_reload(core);
         if (core_watch_reload(core) < 0)
-                abort(); /* out of memory: the next core reads the new file from the start */
+                abort(); /* Out of memory; the next haven-core reads the new file at startup. */
         core_problems_resume(core);
         core_event(core, &(struct cluster_event){.kind = CLUSTER_EV_TIME});
         core_before_keep(core);
@@ -186,7 +189,8 @@ void core_again(struct core *core, const char *why)
         uv_timer_start(&core->confirm, on_again, 20, 0);
 }
 
-/* Numbers are kept: who comes gets the next ones. */
+/* Returns how many node indices the new configuration needs. Removed nodes keep their indices, and new nodes
+ * get the next free ones. */
 static size_t numbers_needed(const struct core *core, const struct config *fresh)
 {
         size_t n = core->config->node_count;
@@ -217,7 +221,8 @@ static bool arbiter_has_room(struct core *core, const struct config *fresh, FILE
         return false;
 }
 
-/* Nodes come or go: what may be, once links and numbers are made anew. */
+/* Returns whether the reload may add or remove these nodes, and prints the reasons if not. Such a change
+ * restarts haven-core, which then renumbers the nodes and reopens the links. */
 static bool nodes_may_change(struct core *core, const struct config *fresh, span confirm, FILE *to)
 {
         bool may = true;
@@ -245,7 +250,7 @@ static bool nodes_may_change(struct core *core, const struct config *fresh, span
         return may;
 }
 
-/* As replace() answers. */
+/* Applies a change of the node list by restarting haven-core. The result is as for replace(). */
 static const char *change_nodes(struct core *core, const struct config *fresh, span confirm,
                                 const struct report *r)
 {
@@ -260,7 +265,8 @@ static const char *change_nodes(struct core *core, const struct config *fresh, s
         return "reloaded; the new list of nodes takes effect when all voting nodes have reloaded this file";
 }
 
-/* Whether that node and this one go on hearing each other while only one of them has the file. */
+/* Returns whether this node stays connected to `node` while only one of the two uses the new configuration.
+ * Also true if the node is offline. */
 static bool is_heard_meanwhile(const struct core *core, const struct config *fresh, int node)
 {
         instant now = instant_now();
@@ -277,7 +283,8 @@ static bool is_heard_meanwhile(const struct core *core, const struct config *fre
         return false;
 }
 
-/* As replace() answers. The next core opens the new links. */
+/* Applies a change of the heartbeat links by restarting haven-core, which then opens the new links. The
+ * result is as for replace(). */
 static const char *change_links(struct core *core, const struct config *fresh, span confirm,
                                 const struct report *r)
 {
@@ -319,8 +326,8 @@ int core_number_alike(const struct core *core, struct config *fresh)
         return config_arrange(fresh, ids, core->config->node_count);
 }
 
-/* Whatever is sealed is sealed with the file's first key from now on; all of the file are accepted. False: it
- * was so before. */
+/* Switches to the keys from the key file: the first key is used for encryption, and all keys are accepted.
+ * Returns false if the keys are unchanged. */
 static bool change_keys(struct core *core, const struct keyring *keys, FILE *to)
 {
         char text[128];
@@ -342,7 +349,8 @@ static bool change_keys(struct core *core, const struct keyring *keys, FILE *to)
         return true;
 }
 
-/* Whether that node would be left behind: heard no more, and with a weak arbiter each would lead. */
+/* Returns whether the new keys would disconnect an online node. With a weak arbiter, both nodes would then
+ * become the leader. */
 static bool is_left_behind(const struct core *core, int node, const struct keyring *keys)
 {
         char text[NOTE_TEXT];
@@ -369,10 +377,12 @@ static bool all_are_heard(const struct core *core, const struct keyring *keys, F
         return all;
 }
 
-/* How it ended, in a few words, or NULL: nothing was changed. Takes the configuration out of `fresh` where it
- * comes into force. */
+/* The result of replace() if nothing differs. It is compared by address. */
 static const char no_difference[] = "no difference";
 
+/* Validates the new configuration against the running cluster, and applies it unless r->check is set. Returns
+ * a short summary for the response, or NULL if the reload is rejected. Takes ownership of fresh->config if
+ * that configuration is put into effect. */
 static const char *replace(struct core *core, struct fresh *fresh, span confirm, struct report *r)
 {
         if (!config_reload_possible(core->config, fresh->config, on_mistake, r) ||
@@ -409,7 +419,7 @@ static const char *replace(struct core *core, struct fresh *fresh, span confirm,
         return core_confirm_reloaded(core, old);
 }
 
-/* Leaves out what is too much for one answer, and says how much that is. */
+/* Truncates a text that is too long for one response, and appends the number of omitted lines. */
 static void cut(char *text)
 {
         char *end = strlen(text) > ANSWER_MAX ? memrchr(text, '\n', ANSWER_MAX) : NULL;
@@ -457,7 +467,9 @@ static void on_later(uv_timer_t *timer)
                 read_first(reload);
 }
 
-/* Who has just changed its keys may have sealed nothing with the new one yet: its next heartbeats tell. */
+/* Returns true if the file will be read again after three heartbeat intervals, because the new keys seem to
+ * disconnect a node. That node may have just changed its keys without having sent a packet with the new key
+ * yet. */
 static bool put_off(struct reload *reload, const struct fresh *fresh)
 {
         const struct core *core = reload->core;
@@ -529,7 +541,8 @@ static void on_read(void *user, struct fresh *fresh)
                 return;
         struct waiting *w = reload->first;
         reload->first = w->next;
-        /* An answer can cause the next request at once, which then starts its own reading. */
+        /* Sending the response can enqueue the next request immediately. If the queue was empty, that request
+         * starts its own read. */
         bool more = reload->first != NULL;
         if (w->check)
                 answer_check(reload->core, w, fresh);

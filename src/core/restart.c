@@ -1,6 +1,10 @@
-/* `haven restart`: the program that stands in havend's place is asked whether it could go on from here; only
- * then does the supervisor become it. A bad configuration, a state of a later release, a program that does
- * not even start: all of them show in the rehearsal, while the present one serves on. */
+/* Implements `haven restart` in haven-core. The newly installed havend is first run as a trial (a
+ * "rehearsal") to test whether it could continue from the current state. Only if the trial succeeds does the
+ * supervisor execute the new program.
+ *
+ * The trial detects an invalid configuration, a state that needs a later release, or a program that does not
+ * start, while the running processes continue to serve. This file contains both sides: the running haven-core
+ * starts the trial, and the new haven-core performs it in core_rehearse(). */
 #include "core/core.h"
 #include "director/director.h"
 
@@ -17,9 +21,9 @@ struct rehearsal {
         struct core *core;
         struct api_reply *reply;
         uv_process_t process;
-        uv_pipe_t words; /* what it writes on standard error */
+        uv_pipe_t words; /* the trial's standard error */
         uv_timer_t patience;
-        int open; /* handles */
+        int open; /* number of libuv handles that are not closed yet */
         bool ended, late;
         int64_t status;
         char text[1024];
@@ -34,7 +38,8 @@ static void on_closed(uv_handle_t *handle)
                 free(r);
 }
 
-/* When it has ended, and all that it had to say has come. */
+/* Answers the client and, after a success, asks the supervisor to restart. Does nothing until the trial has
+ * exited and all its output has been read. */
 static void conclude(struct rehearsal *r)
 {
         char text[1200];
@@ -103,7 +108,8 @@ static void on_late(uv_timer_t *timer)
         uv_process_kill(&r->process, SIGKILL);
 }
 
-/* The file may have lost a group since: whoever follows could not stop it. */
+/* Passes the running groups to the trial. If one of them has been removed from the configuration file, the
+ * new haven-core could not stop it. */
 static void tell_held(const struct core *core)
 {
         char held[GROUPS_MAX * (NAME_SIZE + 2)];
@@ -127,7 +133,8 @@ static void tell_copies(const struct core *core)
         free(names);
 }
 
-/* This core's lease may go on by an arbiter that could elect nobody. */
+/* Tells the trial if the new haven-core would need the arbiter's vote. The arbiter may be able to renew the
+ * current lease, and yet be unable to vote in the election that follows the restart. */
 static void tell_alone(const struct core *core)
 {
         instant now = instant_now();
@@ -184,7 +191,8 @@ void core_restart(struct core *core, struct api_reply *reply)
         uv_read_start((uv_stream_t *)&r->words, on_room, on_words);
 }
 
-/* The next core knows of ldirectord's files only what they say now: by a wrong one it would empty a table that works. */
+/* Returns whether the group's ldirectord files are valid, and prints the reason if not. The new haven-core
+ * knows only their current contents, so an invalid file would make it empty a working table. */
 static bool has_plans(const struct config_group *g)
 {
         struct plan plan;
@@ -207,7 +215,8 @@ static bool has_plans(const struct config_group *g)
         return true;
 }
 
-/* False: `group` runs here, and this core could not go on with it. Says so. */
+/* Returns whether this haven-core could adopt `group`, which is running on this node, and prints the reason
+ * if not. `group` is one entry of INHERIT_HELD. */
 static bool goes_on_with(const struct core *core, char *group)
 {
         char *star = strchr(group, '*');
@@ -238,7 +247,8 @@ static bool goes_on_with_all(const struct core *core)
         return all;
 }
 
-/* False, after saying why: it could not be elected, and what runs here would stop. */
+/* Returns false, and prints the reason, if the new haven-core would need etcd's vote and could not get it. It
+ * would not be elected, and the groups on this node would stop. */
 static bool has_a_vote(struct core *core)
 {
         char why[ETCD_TEXT];
@@ -252,8 +262,9 @@ static bool has_a_vote(struct core *core)
         return false;
 }
 
-/* haven-core does not start unless it can open the event journal, and has no vote until it has saved its state. A full disk
- * prevents neither. Returns false after printing the reason. */
+/* Returns whether the state directory and the event journal are writable, and prints the reason if not.
+ * haven-core does not start unless it can open the journal, and has no vote until it has saved its state. A
+ * full disk prevents neither. */
 static bool can_write_state(const char *directory)
 {
         char path[PATH_SIZE];

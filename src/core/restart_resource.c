@@ -1,4 +1,5 @@
-/* `haven restart GROUP RESOURCE`. The response is sent when the group is running again, or when the restart has failed. */
+/* Implements `haven restart GROUP RESOURCE` in haven-core. The response is sent when the group is running
+ * again, or when the restart has failed. */
 #include "core/core.h"
 
 #include "base/text.h"
@@ -18,7 +19,7 @@ static void say_not_here(const struct core *core, int group, char *text, size_t 
                             g->name, g->name);
 }
 
-/* Returns the index of the group, or a negative errno with a message in `text`. */
+/* Begins the restart. Returns the index of the group, or a negative errno with a message in `text`. */
 static int begin(struct core *core, const struct request *c, char *text, size_t size)
 {
         int group = core_find_group(core, c->group, text, size);

@@ -1,3 +1,4 @@
+/* Moves client processes into cgroups on behalf of locks.c, in a worker thread of haven-core. */
 #include "core/run_cgroup.h"
 
 #include "child/beside.h"
@@ -12,7 +13,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define ATTEMPTS 3 /* a command that ends at the same time removes the empty parent cgroup */
+/* The move is retried, because a command that exits at the same time removes the empty parent cgroup. */
+#define ATTEMPTS 3
 
 struct run_cgroup_move {
         struct run_cgroup_request request;
@@ -21,7 +23,8 @@ struct run_cgroup_move {
         int error;
 };
 
-/* Clients that create their own cgroup name it after their pid, beside this one. */
+/* Builds the path of the cgroup that all moved processes of a group or lock share. Clients that create their
+ * own cgroup put it next to this one, and name it after their PID. */
 static void make_path(const char *root, const char *name, char path[static CGROUP_PATH])
 {
         runs_cgroup(root, name, path);
@@ -45,7 +48,8 @@ static int add_process(const char *path, pid_t pid)
         return error;
 }
 
-/* A connection can outlive the process that opened it, and another user's process can then have its pid. */
+/* Returns whether the process belongs to the user. A connection can outlive the process that opened it, and
+ * another user's process can then reuse the PID. */
 static bool belongs_to(pid_t pid, uid_t uid)
 {
         char path[32];
@@ -79,7 +83,9 @@ int run_cgroup_move(const struct run_cgroup_request *request, struct run_cgroup_
 {
         if (!request->root[0])
                 return -EOPNOTSUPP;
-        if (request->pid <= 0) /* not visible in our PID namespace; writing 0 would move havend itself */
+        /* The process is not visible in this PID namespace. Writing 0 to cgroup.procs would move haven-core
+         * itself. */
+        if (request->pid <= 0)
                 return -ESRCH;
         struct run_cgroup_move *m = calloc(1, sizeof(*m));
         if (!m)

@@ -1,7 +1,8 @@
-/* What people run with a group (`haven run`): it ends before the group stops. Each such command has a shared
- * lock on a byte of the file "runs", by the group's number; the kernel takes it back when `haven run` is
- * gone, however that came, and it is there for the next core. Only root can open the file: a lock keeps a
- * group from moving. */
+/* Delays the stop of a group until the commands that `haven run` has started for that group have exited.
+ *
+ * Each such command holds a shared lock on one byte of the file "runs"; the offset is the group's ID. The
+ * kernel releases the lock when `haven run` exits for any reason, and the lock survives a restart of
+ * haven-core. Only root can open the file, because a lock keeps a group from moving. */
 #include "core/core.h"
 
 #include "base/log.h"
@@ -20,10 +21,10 @@
 struct runs {
         struct core *core;
         uv_timer_t timer;
-        int fd;     /* -1: nobody can run anything */
-        int before; /* the file that somebody has deleted: locks are still on it; -1: none */
+        int fd;     /* -1 if the file could not be opened */
+        int before; /* a deleted file that may still have locks, or -1 */
         size_t count;
-        uint32_t stopping[GROUPS_MAX]; /* groups that wait, by number: their places change with the file */
+        uint32_t stopping[GROUPS_MAX]; /* IDs of the waiting groups; a reload can change indices */
 };
 
 static int open_file(const struct core *core)
@@ -100,7 +101,7 @@ bool core_runs_any(const struct core *core, int group)
         return any_runs(core->runs, core->config->group[group].id);
 }
 
-/* Also what a `haven run` that was killed has left. */
+/* Stops the group, after killing any processes that a killed `haven run` has left behind. */
 static void stop_now(struct core *core, int group)
 {
         char path[CGROUP_PATH];
@@ -111,7 +112,7 @@ static void stop_now(struct core *core, int group)
         engine_stop(core->engine, group);
 }
 
-/* The lease's end waits for nobody. */
+/* Returns whether the stop must wait for a command. It never waits beyond the end of the lease. */
 static bool must_wait(struct core *core, uint32_t group)
 {
         return any_runs(core->runs, group) &&

@@ -1,3 +1,4 @@
+/* Converts the configuration into the settings of the cluster state machine (struct cluster_settings). */
 #include "core/core.h"
 
 #include "config/settings.h"

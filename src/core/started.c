@@ -1,6 +1,8 @@
-/* Since when what runs for a group has been there. A server that was started a moment ago and does not listen yet
- * has not failed. The next core of this supervisor reads it in the run directory: nothing that still loads is
- * restarted because havend is. */
+/* Tracks when each group was started on this node. A server that has just been started and is not listening
+ * yet must not count as failed.
+ *
+ * The times are saved in the run directory for the next haven-core under the same supervisor. A restart of
+ * haven-core therefore does not cause a restart of a service that is still starting up. */
 #include "core/core.h"
 
 #include "base/file.h"
@@ -10,10 +12,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#define LINE      "%08" PRIx32 " %" PRId64 "\n" /* the group's id, its start by CLOCK_BOOTTIME in microseconds */
+/* One line of the file: the group's ID, and its start time in microseconds of CLOCK_BOOTTIME. */
+#define LINE      "%08" PRIx32 " %" PRId64 "\n"
 #define LINE_SIZE 32
 
-/* Without waiting for a disk: no power cut leaves anything that this matters to. */
+/* Saves the start times. The file is not synced, because it is irrelevant after a power failure. */
 static void keep(const struct core *core)
 {
         char path[PATH_SIZE];
@@ -69,7 +72,8 @@ void core_started_renumber(struct core *core, const struct config *old)
                                 core->started[g] = before[was];
 }
 
-/* How long what has just been started may take until it listens: a unit of Type=simple is active before. */
+/* Returns how long a group that has just started may take to begin listening. For example, a systemd unit
+ * with Type=simple is active before it listens. */
 static span time_to_listen(const struct config_group *g)
 {
         span most = SPAN_ZERO;

@@ -1,4 +1,5 @@
-/* The state file: written beside the loop, read at start. */
+/* Loads the state file when haven-core starts, and saves it through a worker thread (writer.h) when the state
+ * machine asks for that. */
 #include "core/core.h"
 
 #include "base/log.h"
@@ -8,10 +9,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#define SAVE_RETRY_MS 1000  /* a full disk stays full for a while; the loop has better to do */
-#define SAVE_SLOW_MS  10000 /* a disk that takes longer does not answer */
-#define SAVE_AGAIN_MS                                                                                        \
-        45000 /* the unchanged state is rewritten, so that a failure is reported within a minute */
+/* Retry interval. A full disk usually stays full for a while, so faster retries would be wasted. */
+#define SAVE_RETRY_MS 1000
+#define SAVE_SLOW_MS  10000 /* a write that takes longer is reported as failed */
+#define SAVE_AGAIN_MS 45000 /* rewrite an unchanged state, to detect a failure within a minute */
 
 static void tell_failure(struct core *core, int error)
 {
@@ -40,7 +41,8 @@ void core_saved(void *user, int error)
         core->saving = false;
         uv_timer_start(&core->save_timer, on_save_timer, error ? SAVE_RETRY_MS : SAVE_AGAIN_MS, 0);
         if (error) {
-                /* without it no vote and no new version */
+                /* Until a write succeeds, this node can neither vote nor store a new version of the
+                 * replicated state. */
                 tell_failure(core, error);
                 return;
         }
@@ -62,7 +64,7 @@ void core_save(struct core *core)
         struct state s = {0};
 
         if (core->saving)
-                return; /* the brain asks again when this write has ended */
+                return; /* The state machine asks again when the current write has ended. */
         cluster_state_to_save(core->brain, &from, &core->save_serial);
         text_copy(s.node, sizeof(s.node), core->config->node[core->self].name);
         s.valid = from.voter;
@@ -75,9 +77,10 @@ void core_save(struct core *core)
         uv_timer_start(&core->save_timer, on_save_timer, SAVE_SLOW_MS, 0);
 }
 
-/* Its node numbers may mean others now. Such a change wants all nodes stopped, and what each may have left is
- * stopped at its start; so nobody owns anything. The version stays: what was committed before is older than
- * what comes. */
+/* Discards the nodes and assignments of a saved state whose node indices may refer to different nodes under
+ * the current configuration. Such a change requires that all nodes are stopped, and each node stops its
+ * leftover resources at startup, so no group has an owner. The version is kept, so that future versions are
+ * newer than any that was committed before. */
 static void forget_assignments(const struct core *core, struct document *d)
 {
         if (d->version.n)
@@ -119,14 +122,15 @@ void core_load(struct core *core, struct cluster_start *ret_start)
                 return;
         }
         if (core->inherited.ledger->boot == 0)
-                return; /* the supervisor found no boot count and said so */
+                return; /* The supervisor has no boot count, and has already logged that. */
         ret_start->state_valid = s.valid;
         to->term = s.term;
         to->voted_for = s.voted_for;
         to->committed = s.committed;
         to->told = s.told;
         to->document = s.document;
-        /* one of a haven that did not write their names yet numbers them as its file did */
+        /* Early releases did not store the members in the replicated state, and numbered the nodes according
+         * to the configuration file. */
         if (s.document.members != core->config->members_digest && s.document.voters == 0)
                 forget_assignments(core, &to->document);
 }

@@ -1,5 +1,6 @@
-/* Whether each group would survive the failure of its active node. The answer depends on the quorum, on placement, and on
- * the cluster's list of problems. */
+/* Predicts whether each group would survive the failure of its active node, for the status and for the
+ * problem no-failover. The prediction is based on the quorum, the placement, and the cluster's list of
+ * problems. */
 #include "core/foresee.h"
 
 #include "base/text.h"
@@ -20,9 +21,9 @@ static const struct problem_type no_failover = {
 
 struct forecast {
         struct view_survival survival;
-        uint8_t active;     /* NODE_NONE: the group does not run on a single node */
+        uint8_t active;     /* the active node; NODE_NONE unless the group runs on a single node */
         bool has_problem;   /* another problem already names the reason */
-        const char *remedy; /* NULL: the default */
+        const char *remedy; /* NULL: use the default remedy */
 };
 
 static void conclude(struct forecast *f, int answer, bool has_problem, const char *format, ...)
@@ -46,7 +47,7 @@ static bool has_prefix(const char *text, const char *prefix)
         return strncmp(text, prefix, strlen(prefix)) == 0;
 }
 
-/* Whether the problem concerns the node as a host of one of these groups. */
+/* Returns whether the problem concerns the node, and either all groups or one of `groups`. */
 static bool concerns(const struct core *core, const struct problem *p, const char *node, uint64_t groups)
 {
         if (strcmp(p->node, node) != 0)
@@ -70,7 +71,7 @@ static bool needs_fencing(const struct core *core, int group, uint8_t active, in
                core_stays_blocked(core, &core->settings->group[group], active, false);
 }
 
-/* Whether the problem would prevent the group's failover from the active node to the target. */
+/* Returns whether the problem would prevent the group's failover from the active node to the target. */
 static bool prevents_failover(const struct core *core, const struct problem *p, int group, uint8_t active,
                               const struct placement *to, instant now)
 {
@@ -80,9 +81,10 @@ static bool prevents_failover(const struct core *core, const struct problem *p, 
                 return true;
         if (p->severity == SEVERITY_WARNING)
                 return false;
-        if (strcmp(p->code, "mirror-replica-ineligible") == 0) /* a switchover may still work */
+        if (strcmp(p->code, "mirror-replica-ineligible") == 0) /* A switchover may still work. */
                 return concerns(core, p, target, to->unit);
-        if (strcmp(p->code, "address-conflict") == 0) /* on every node, but a switchover still works */
+        /* This affects every node, but a switchover still works. */
+        if (strcmp(p->code, "address-conflict") == 0)
                 return concerns(core, p, "", to->unit);
         if (has_prefix(p->object, "arbiter "))
                 return (!p->node[0] || strcmp(p->node, target) == 0) && needs_arbiter(core, now);
@@ -115,7 +117,7 @@ static void apply_problems(const struct core *core, int group, const struct plac
         }
 }
 
-/* Names what keeps each of the other nodes from running the group. */
+/* Explains what keeps each of the other nodes from running the group. */
 static void explain_no_target(const struct core *core, int group, struct forecast *f)
 {
         const struct cluster_group *g = &core->settings->group[group];
@@ -141,7 +143,7 @@ static void explain_no_target(const struct core *core, int group, struct forecas
         conclude(f, SURVIVES_NO, has_problem, "no other node could run the group (%s)", text);
 }
 
-/* Whether a third node could be the synchronous replica of the new primary. */
+/* Returns whether a third node could become the synchronous replica of the new primary. */
 static bool has_next_replica(const struct core *core, int group, uint8_t active, uint8_t target, instant now)
 {
         const struct cluster_group *g = &core->settings->group[group];
@@ -157,7 +159,7 @@ static bool has_next_replica(const struct core *core, int group, uint8_t active,
         return false;
 }
 
-/* `to` is the group's placement without its active node. */
+/* Predicts the failover of one group. `to` is the group's placement without its active node. */
 static void forecast_group(const struct core *core, int group, const struct placement *to, instant now,
                            struct forecast *f)
 {
@@ -213,7 +215,8 @@ static void forecast_everywhere(const struct core *core, int group, instant now,
                 conclude(f, SURVIVES_NO, true, "the group currently runs on one node only");
 }
 
-/* A group cannot start again before the groups that it depends on, if these are lost with the same node. */
+/* Propagates failures along dependencies. A group cannot start again if a group that it depends on runs on
+ * the same node and cannot fail over. */
 static void apply_dependencies(const struct core *core, struct forecast f[static GROUPS_MAX])
 {
         for (bool changed = true; changed;) {
@@ -270,7 +273,8 @@ static void forecast_all(const struct core *core, instant now, struct forecast f
         apply_dependencies(core, f);
 }
 
-/* A group with a single node is not expected to fail over. */
+/* Returns whether the group should be able to fail over but cannot. A group with a single node is not
+ * expected to fail over. */
 static bool lacks_failover(const struct core *core, int group, const struct forecast *f)
 {
         return f->survival.answer == SURVIVES_NO && f->active != NODE_NONE &&
@@ -303,7 +307,8 @@ void core_survival_problems(const struct core *core, const struct problem_sink *
         }
 }
 
-/* Appends an item to the list. If the item does not fit, the list ends with a note instead. */
+/* Appends an item to the list of unverified preconditions. If the item does not fit, the list ends with ";
+ * and more" instead. */
 static void add_unverified(struct view_survival *s, const char *what, const char *type, const char *name)
 {
         static const char more[] = "; and more";
@@ -317,7 +322,8 @@ static void add_unverified(struct view_survival *s, const char *what, const char
                   n + length + sizeof(more) <= sizeof(s->unverified) ? item : more);
 }
 
-/* Lists what the group's failover needs but no readiness check can test. This follows from the configuration. */
+/* Lists the preconditions of the group's failover that no readiness check can test. The list follows from the
+ * configuration. */
 static void list_unverified(const struct core *core, int group, uint8_t active, instant now,
                             struct view_survival *s)
 {

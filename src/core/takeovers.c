@@ -1,15 +1,15 @@
-/* How often groups came to this node from others, and how long clients waited: for who measures. Each node counts what it
- * takes itself, from when its core began. */
+/* Statistics on failovers and switchovers: how often each group has moved to this node from another one, and
+ * how long the outages lasted. Each node counts only its own takeovers, since the start of its haven-core. */
 #include "core/core.h"
 
 #include <stdlib.h>
 
 struct taken {
-        uint32_t group; /* its id */
+        uint32_t group; /* group ID */
         struct epoch epoch;
         uint8_t owner;
-        instant begun; /* a taking that is under way; LONG_AGO: none is */
-        bool planned;  /* its owner gives it away, and is not lost */
+        instant begun; /* start of the takeover in progress; INSTANT_LONG_AGO: none */
+        bool planned;  /* a switchover rather than a failover */
         struct view_takeovers sum;
 };
 
@@ -28,7 +28,8 @@ static struct taken *find(const struct core *core, uint32_t id)
         return NULL;
 }
 
-/* One that is seen for the first time may have been anywhere. */
+/* Returns the group's entry, or NULL if there is no room for it. The current assignment of a new entry is not
+ * counted as a takeover, because the previous owner is unknown. */
 static struct taken *find_or_add(struct core *core, const struct assignment *a)
 {
         struct taken *g = find(core, a->group);
@@ -42,7 +43,8 @@ static struct taken *find_or_add(struct core *core, const struct assignment *a)
         return g;
 }
 
-/* From a lost owner clients had no answer since it was last heard. */
+/* Records a new assignment, and starts timing if the group is moving to this node. After a failure, the
+ * outage is measured from the last message of the failed owner. */
 static void begin(const struct core *core, struct taken *g, const struct assignment *a, instant now)
 {
         bool from_other = g->owner != NODE_NONE && g->owner != core->self;

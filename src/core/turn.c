@@ -1,5 +1,6 @@
-/* A turn: one event to the brain, then its deeds in the order that safety wants: the ledger first
- * (rules.md rule 5), then what is started and stopped, then what is said. */
+/* The center of haven-core: passes each event to the cluster state machine and carries out the resulting
+ * actions. Safety requires this order: first update the shared memory (docs/rules.md, rule 5), then start and
+ * stop resources, and only then send messages. */
 #include "core/core.h"
 
 #include "base/log.h"
@@ -28,7 +29,7 @@ static void ledger_write(struct core *core)
         for (uint8_t i = 0; i < p->tenure_count; i++) {
                 const struct cluster_tenure *t = &p->tenure[i];
                 struct ledger_group *g = ledger_group(l, t->group);
-                assert(g); /* as many entries as a configuration can have groups */
+                assert(g); /* The shared memory has an entry for every possible group. */
                 g->hold = t->hold;
                 *ledger_group_copies(l, g) =
                         (struct ledger_copies){t->copies.asked, t->copies.wait, t->copies.serial};
@@ -37,7 +38,9 @@ static void ledger_write(struct core *core)
         }
 }
 
-/* The gate has one deadline for all addresses. What is left of a lease that has ended is shut for good before that moves. */
+/* Passes a new lease expiry to the supervisor, the eBPF lease filter and the engine. The filter has one
+ * deadline for all addresses. If the previous lease has expired, addresses that are still being released must
+ * therefore be blocked permanently before that deadline is extended. */
 static void lease_pass_on(struct core *core)
 {
         struct ledger *l = core->inherited.ledger;
@@ -62,8 +65,10 @@ static bool group_named(const struct core *core, uint32_t group)
         return false;
 }
 
-/* What the file no longer names we cannot stop, and the supervisor has: its addresses are gone and its
- * processes killed. What is exclusive in its data may run outside of our cgroup, so that stays held. */
+/* Frees the shared memory entry of a group that is no longer configured, and returns whether the entry is
+ * free. haven-core cannot stop such a group, so the entry is freed only after the supervisor has removed the
+ * addresses and killed the processes. A group with exclusive data stays held, because its resources may run
+ * outside haven's cgroup. */
 static bool let_go(struct core *core, size_t i)
 {
         struct ledger *l = core->inherited.ledger;
@@ -107,7 +112,7 @@ static void ledger_read(struct core *core, struct cluster_promise *ret_promise)
         }
 }
 
-/* Who may have to start a group any time has ready what can be. */
+/* Lets the resources prepare in advance for each group that this node might have to start at any time. */
 static void get_ready(struct core *core)
 {
         const struct document *d = cluster_document(core->brain);
@@ -141,7 +146,8 @@ static void end(void *user)
         uv_stop(core->loop);
 }
 
-/* Databases that followed another are stopped only now, and in good order. */
+/* Stops the database replicas cleanly, and then exits. They keep running until this last step of the
+ * shutdown. */
 static void withdraw(struct core *core)
 {
         if (!engine_withdraw(core->engine, end, core))
@@ -223,7 +229,7 @@ static void step(struct core *core, const struct cluster_event *event)
 
         if (core->exiting)
                 return;
-        e.now = instant_now(); /* after whatever it reports: rules.md rule 19 */
+        e.now = instant_now(); /* The clock is read after the event has occurred (rule 19). */
         cluster_step(core->brain, &e, &core->todo);
         do_todo(core);
 }
@@ -284,8 +290,8 @@ void core_begin(struct core *core)
         core->founds = start.state_valid && start.state.document.version.n == 0;
         start.first_core = l->core == 1;
         ledger_read(core, &start.promise);
-        /* before anything is adopted: what the core before us left in the kernel must not outlive its lease
-         */
+        /* Set the lease before anything is adopted. Resources that the previous haven-core left in the kernel
+         * must not outlive its lease. */
         engine_lease(core->engine, start.promise.lease_end);
         start.now = instant_now();
         core->turning = true;

@@ -1,3 +1,5 @@
+/* Decides when this node may be unfenced, runs the unfencer (fence/unfencer.h), and reports the node's
+ * storage access to the state machine. */
 #include "core/unfence.h"
 
 #include "base/text.h"
@@ -8,12 +10,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define EXCLUDE_AFTER span_s(15) /* with quorum but without access, before the groups go to other nodes */
+/* A node that has a quorum but no storage access for this long becomes ineligible for its groups with
+ * exclusive data. */
+#define EXCLUDE_AFTER span_s(15)
 
 struct core_unfence {
         struct unfencer *unfencer;
         bool has_access, excluded; /* as last reported to the cluster state machine */
-        instant waiting_since;     /* for access, with quorum; INSTANT_NEVER: the node is not waiting */
+        instant waiting_since;     /* start of the wait for access, with quorum; INSTANT_NEVER: not waiting */
 };
 
 static bool has_exclusive_data(const struct config_group *g)
@@ -59,9 +63,10 @@ void core_unfence_close(struct core *core)
         core->unfence = NULL;
 }
 
-/* --- when the node may be unfenced --- */
+/* --- Conditions for unfencing --- */
 
-/* A group that is no longer configured may have had exclusive data. */
+/* Returns whether the group may use the fenced storage. A group that is no longer configured may have had
+ * exclusive data. */
 static bool may_use_storage(const struct config *c, const struct cluster_tenure *t)
 {
         for (size_t i = 0; i < c->group_count; i++)
@@ -70,7 +75,8 @@ static bool may_use_storage(const struct config *c, const struct cluster_tenure 
         return !t->lock[0];
 }
 
-/* When havend starts, every group is being stopped until the resources of the previous run are known to be gone. */
+/* Returns how this node uses the fenced storage. When havend starts, every group counts as stopping until the
+ * resources of the previous run are known to be gone. */
 static enum unfencer_use storage_use(const struct core *core)
 {
         const struct cluster_promise *p = cluster_promise(core->brain);
@@ -99,7 +105,8 @@ static bool has_other_config(const struct core *core, uint8_t node)
         return is_online_peer(core, node) && cluster_config_differs(core->brain, node);
 }
 
-/* The first registration reserves the disk. An active node whose configuration has no unfencing would lose its access. */
+/* Returns whether unfencing this node could lock out the active node. The first registration reserves the
+ * disk, so an active node whose configuration has no unfencing would lose its access. */
 static bool may_lock_out_owner(const struct core *core)
 {
         for (size_t i = 0; i < core->config->group_count; i++) {
@@ -124,7 +131,7 @@ static const char *find_obstacle(const struct core *core, enum unfencer_use use)
         return NULL;
 }
 
-/* --- what the cluster state machine is told --- */
+/* --- Reports to the cluster state machine --- */
 
 static void report_access(struct core *core)
 {
@@ -172,7 +179,8 @@ void core_unfence_turn(struct core *core)
         report_access(core);
 }
 
-/* The cluster state machine assumes that the node is eligible for a new group. */
+/* An exclusion must be reported again, because the state machine assumes that the node is eligible for a
+ * newly added group. */
 void core_unfence_reload(struct core *core)
 {
         core_unfence_turn(core);
@@ -180,7 +188,8 @@ void core_unfence_reload(struct core *core)
                 report_eligibility(core);
 }
 
-/* A switchover must not stop the group for a node that was fenced since its last query. A failover does not wait. */
+/* A switchover must not stop the group on its owner if this node has been fenced since its last status query.
+ * A failover does not wait for the query. */
 void core_unfence_verify(struct core *core, int group)
 {
         const struct config_group *g = &core->config->group[group];
@@ -197,8 +206,8 @@ bool core_unfence_excludes(const struct core *core, int group)
         return core->unfence && core->unfence->excluded && needs_access(core, &core->config->group[group]);
 }
 
-/* With a weak arbiter, a node that survives its fencing keeps its quorum and its groups. The configuration check refuses that, but
- * the arbiter is also weak while one of two voters waits for a third node to join. */
+/* With a weak arbiter, a node that survives its fencing keeps its quorum and its groups. Validation rejects
+ * such a configuration, but the arbiter is also weak while two voters wait for a third node to join. */
 const char *core_unfence_forbids_fencing(const struct core *core, int node)
 {
         if (cluster_arbiter(core->brain) != CLUSTER_ARBITER_WEAK)
@@ -215,9 +224,9 @@ void core_unfence_problems(struct core *core, const struct problem_sink *to)
         unfencer_problems(core->unfence->unfencer, to);
 }
 
-/* --- reloads --- */
+/* --- Reloads --- */
 
-/* Whether a node that exists in both configurations has to be unfenced again with the device. */
+/* Returns whether a node that exists in both configurations has to be unfenced again with the device. */
 static bool is_new(const struct config *old, const struct config *fresh, const struct config_fence *f)
 {
         for (size_t i = 0; f->unfence && i < f->node_count; i++) {

@@ -1,4 +1,5 @@
-/* unfence.h - a group with exclusive data starts only on a node that has access to the storage of its fence devices. */
+/* Unfencing in haven-core (docs/rules.md, rule 38). A group with exclusive data starts only on a node that
+ * has access to the storage that its fence devices protect. */
 #pragma once
 
 #include "core/core.h"
@@ -10,11 +11,12 @@ void core_unfence_close(struct core *core);
 void core_unfence_turn(struct core *core);
 void core_unfence_reload(struct core *core);
 void core_unfence_problems(struct core *core, const struct problem_sink *to);
-/* Called when this node prepares to receive the group. */
+/* Queries this node's access again before a switchover. Called when this node prepares to receive the
+ * group. */
 void core_unfence_verify(struct core *core, int group);
-/* Whether the group must run elsewhere, because this node has no access. */
+/* Returns whether the group must run elsewhere, because this node has no access to the storage. */
 bool core_unfence_excludes(const struct core *core, int group);
-/* Why this node must not fence `node` now, or NULL. */
+/* Returns the reason why this node must not fence `node` at present, or NULL if it may. */
 const char *core_unfence_forbids_fencing(const struct core *core, int node);
-/* Whether a reload may install `fresh`. If not, prints the reason. */
+/* Returns whether a reload may install `fresh`. If not, prints the reason to `to`. */
 bool core_unfence_may_change(const struct core *core, const struct config *fresh, FILE *to);

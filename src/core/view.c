@@ -1,4 +1,4 @@
-/* What haven knows, as plain data for src/api. */
+/* Builds the status of the cluster as plain data (struct view) for the control socket in src/api. */
 #include "core/core.h"
 
 #include "base/duration.h"
@@ -14,7 +14,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* A link that has an interface here is called by it. */
+/* Sets the link's display name, which includes the local interface if there is one. */
 static void name_link(struct core *core, int node, int link, struct view_link *v)
 {
         const struct ip *own = config_link_ip(core->config, link, core->self);
@@ -56,7 +56,8 @@ static void view_power(struct core *core, int node, struct view_node *v)
                          duration_readable(span_s((watchdog.us + 999999) / 1000000), time));
 }
 
-/* Until it is there nobody hears this node on that link. */
+/* Describes a heartbeat address of this node that no interface has. Until the address is assigned, other
+ * nodes receive nothing from this node on that link. */
 static void own_address_text(const struct core *core, char *text, size_t size)
 {
         char device[TAKEOVER_NAME], address[IP_TEXT];
@@ -70,7 +71,7 @@ static void own_address_text(const struct core *core, char *text, size_t size)
         }
 }
 
-/* Problems of this node that the cluster state machine does not know. */
+/* Describes problems of this node that the cluster state machine does not know about. */
 static void explain_self(struct core *core, struct state_reason *r)
 {
         core_health_text(core, r->text, sizeof(r->text));
@@ -166,7 +167,8 @@ static void name_nodes(const struct core *core, uint64_t failed, char *text, siz
                                               core->config->node[i].name);
 }
 
-/* Ages by the clock on the wall: no other is common to nodes, or outlives a boot. */
+/* Computes the start time and age of a group on a node. This uses the wall clock, because no other clock is
+ * common to all nodes or survives a reboot. */
 static void view_since(const struct core *core, int group, int node, struct epoch epoch,
                        int64_t *ret_since_us, int64_t *ret_age_us)
 {
@@ -206,7 +208,8 @@ static void view_eligibility(const struct core *core, int group, struct view_gro
         }
 }
 
-/* Unlike the owner, this includes a previous owner that is still stopping the group. */
+/* Returns a mask of the nodes on which the group is active. Unlike the assignment, this includes a previous
+ * owner that is still stopping the group. */
 static uint64_t running_nodes(const struct core *core, int group, instant now)
 {
         uint64_t nodes = 0;
@@ -384,7 +387,7 @@ static void view_timing(struct core *core, struct view *v)
                         "have reloaded the file",
                         duration_exact(t.heartbeat, h), duration_exact(t.dead, d),
                         duration_exact(heartbeat, file_h), duration_exact(dead, file_d));
-        else /* Appears only in the JSON, where scripts compare it. */
+        else /* This string appears only in the JSON output, where scripts compare it. */
                 text_format(v->timing, sizeof(v->timing), "heartbeat %s, dead %s",
                             span_format(t.heartbeat, h), span_format(t.dead, d));
 }

@@ -1,5 +1,6 @@
-/* What is watched: checks that run on this node become states, states become notices, and the board carries
- * both to the other nodes, in what rides along with heartbeats. */
+/* Runs the `watch` sections in haven-core. The results of the checks on this node determine the states of the
+ * watched services, and changes of state cause notifications (src/watch). The replicated alert state, which
+ * is attached to heartbeats, carries both to the other nodes. */
 #include "core/watch.h"
 
 #include "base/bytes.h"
@@ -16,11 +17,12 @@
 #include <sys/stat.h>
 #include <time.h>
 
-#define TICK_MS        1000
-#define SOON_MS        5
-#define ALONE_AFTER    span_s(10) /* without a leader a node tells what it alone has seen */
-#define HANDOVER       span_s(1)  /* a new leader leaves the one before the time to say what it has told */
-#define HANDOVER_MOST  span_s(5)  /* and waits no longer for a node that does not speak */
+#define TICK_MS     1000
+#define SOON_MS     5
+#define ALONE_AFTER span_s(10) /* After this long without a leader, a node delivers its alerts itself. */
+/* A new leader waits this long for the previous one to report which alerts it has delivered. */
+#define HANDOVER       span_s(1)
+#define HANDOVER_MOST  span_s(5) /* Maximum wait for the alert state of a node that does not send it. */
 #define COUNTED_EACH   span_s(60)
 #define BOARD_FILE_MAX (16 * 1024 * 1024)
 #define FILE_NAME      "watch"
@@ -54,13 +56,13 @@ static void arm(struct watching *w, int64_t ms)
         uv_timer_start(&w->step, on_step, (uint64_t)ms, 0);
 }
 
-/* Something changed: decides soon. */
+/* Schedules an evaluation of the notifications after a change. */
 static void soon(struct watching *w)
 {
         arm(w, SOON_MS);
 }
 
-/* --- numbers of checks --- */
+/* --- Check IDs --- */
 
 static int compare_ids(const void *a, const void *b)
 {
@@ -71,8 +73,9 @@ static int compare_ids(const void *a, const void *b)
         return x->watched != y->watched ? (x->watched < y->watched ? -1 : 1) : x->check - y->check;
 }
 
-/* Made of the names, so that a reload and the next core find a check's verdict again; two that clash get the
- * next free numbers. */
+/* Builds the tables of check IDs and record keys. An ID is a hash of the names, so that a check's saved
+ * result is found again after a reload or a restart of haven-core. A colliding check gets the next free
+ * ID. */
 static int make_ids(struct watching *w)
 {
         const struct config *c = w->core->config;
@@ -128,7 +131,7 @@ static int watched_of_key(const struct watching *w, uint64_t key)
         return -ENOENT;
 }
 
-/* --- the board --- */
+/* --- The replicated alert state --- */
 
 static void changed(struct watching *w)
 {
@@ -147,7 +150,8 @@ static void put_record(struct watching *w, size_t i)
                         "watch: too many monitored services are down to report them all to the other nodes; run 'haven checks' on this node for the complete list");
 }
 
-/* What the runner of a watch says of it as a whole: node text, up u16, down u16, unknown u16. */
+/* Publishes the summary of a watch that runs on this node. Format: node text, up u16, down u16, unknown
+ * u16. */
 static void put_summary(struct watching *w, int watch)
 {
         const struct config_watch *c = &w->core->config->watch[watch];
@@ -157,7 +161,8 @@ static void put_summary(struct watching *w, int watch)
 
         for (size_t i = 0; i < watches_count(w->watches); i++)
                 if (watches_get(w->watches, i)->watch == watch)
-                        count[watches_get(w->watches, i)->state % WATCHED_BLIND]++; /* blind is unknown */
+                        /* WATCHED_BLIND counts as unknown. */
+                        count[watches_get(w->watches, i)->state % WATCHED_BLIND]++;
         writer_init(&out, bytes, sizeof(bytes));
         put_text(&out, w->core->config->node[w->core->self].name);
         put_u16(&out, count[WATCHED_UP]);
@@ -232,7 +237,7 @@ void watching_unmark(struct watching *w, enum watch_mark_kind kind, const char *
         soon(w);
 }
 
-/* `ago`: since it was written. */
+/* Applies a mark from the replicated alert state. `ago` is the time since the record was written. */
 static void learn_mark(struct watching *w, const struct board_record *r, span ago)
 {
         struct watch_time time = watching_time();
@@ -261,7 +266,8 @@ static void learn_target(struct watching *w, const struct board_record *r)
                 watch_forget(w->watches, (size_t)i, &time);
         if (i == -EBUSY)
                 i = watched_of_key(w, r->key);
-        /* two nodes took themselves for its runner: what this one knows is newer */
+        /* Two nodes believed that they ran this watch. This node's results are newer, so it publishes them
+         * again. */
         if (i >= 0 && watches_runs(w->watches, watches_get(w->watches, (size_t)i)->watch))
                 watches_insist(w->watches, (size_t)i);
 }
@@ -282,7 +288,7 @@ static void on_board(void *user, const struct board_record *r)
         case BOARD_DRILL: break;
         case BOARD_PROBLEM:
         case BOARD_CHECK:
-        case BOARD_NOTE: return; /* nobody is told of these */
+        case BOARD_NOTE: return; /* These records cause no notifications. */
         }
         soon(w);
 }
@@ -310,7 +316,7 @@ void core_watch_heard(void *user, int node, const uint8_t *bytes, size_t n)
                 changed(w);
 }
 
-/* --- deciding --- */
+/* --- Deciding on notifications --- */
 
 static void on_notice(void *user, const struct watch_notice *n)
 {
@@ -348,7 +354,8 @@ static void on_notice(void *user, const struct watch_notice *n)
         desk_take(w->desk, n->alert, n->on, "watch", watched_name(w->watches, t, name), text, n->id);
 }
 
-/* Acknowledgements of what is over, and silences that have ended, are the leader's to clear away. */
+/* On the leader, removes the acknowledgments of failures that have ended, and the silences that have
+ * expired. */
 static void clear_marks(struct watching *w)
 {
         instant now = instant_now();
@@ -363,8 +370,8 @@ static void clear_marks(struct watching *w)
         }
 }
 
-/* The leader's clock counts the time of silences: what is left is written anew now and then, so that who
- * comes late or leads next goes on from there. */
+/* On the leader, periodically rewrites the remaining time of each silence. Silences run on the leader's
+ * clock, and a node that joins later or becomes the leader continues from the recorded value. */
 static void count_marks(struct watching *w, instant now)
 {
         bool any = false;
@@ -390,7 +397,7 @@ static void on_step(uv_timer_t *timer)
         struct watching *w = timer->data;
         struct watch_time time = watching_time();
 
-        put_records(w); /* that it fails is known everywhere before anybody is told */
+        put_records(w); /* Publish a failure before any notification about it. */
         instant next = watches_step(w->watches, &time, on_notice, w);
         put_records(w);
         clear_marks(w);
@@ -399,7 +406,6 @@ static void on_step(uv_timer_t *timer)
                 arm(w, span_to_ms(span_between(time.now, next)));
 }
 
-/* A check of a watch has said something. */
 void core_watch_result(struct core *core, uint32_t id, const struct check_result *result)
 {
         static const enum watched_state states[] = {[VERDICT_UNKNOWN] = WATCHED_UNKNOWN,
@@ -433,7 +439,7 @@ void core_watch_result(struct core *core, uint32_t id, const struct check_result
         soon(w);
 }
 
-/* --- where what runs --- */
+/* --- Which node runs a watch --- */
 
 static void run_checks(struct watching *w, int watch, bool here)
 {
@@ -530,7 +536,7 @@ static void on_tick(uv_timer_t *timer)
         watching_publish_checks(w);
 }
 
-/* --- life --- */
+/* --- Setup and shutdown --- */
 
 static int bytes_of(void *user, uint8_t **ret_bytes, size_t *ret_n)
 {
@@ -551,7 +557,7 @@ static void on_desk_change(void *user)
         changed(user);
 }
 
-/* Since the file was written, by the one clock that both times are of. */
+/* Returns the time since the file was written, by the wall clock. */
 static span age_of(const char *path)
 {
         struct stat st;

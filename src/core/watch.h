@@ -1,5 +1,6 @@
-/* watch.h - what watch*.c share, and no one else: what is watched, who is told, and the board by
- * which all nodes know of both. */
+/* The state and functions that the parts of haven-core which deal with monitoring and alerts share. They
+ * cover the watched services, the alert queue, and the replicated alert state (the "board"), through which
+ * all nodes know of both. */
 #pragma once
 
 #include "alert/desk.h"
@@ -10,12 +11,12 @@
 #include "watch/board.h"
 #include "watch/watch.h"
 
-#define WATCH_CHECKS 0x80000000U /* in the number of a check: it is one of a watch */
+#define WATCH_CHECKS 0x80000000U /* set in the ID of every check that belongs to a watch */
 
-/* A check that runs for a watch, by its number. */
+/* Maps the ID of a check to the watched service that it belongs to. */
 struct watch_check_id {
         uint32_t id;
-        uint32_t watched; /* index */
+        uint32_t watched; /* index of the watched service in `watches` */
         uint8_t check;
 };
 
@@ -26,40 +27,50 @@ struct watching {
         struct desk *desk;
         struct alert_probes *probes; /* NULL until an alert is configured */
         struct keeper *keeper;
-        uv_timer_t step; /* the next look at what is to be told */
-        uv_timer_t tick; /* who tells, every second */
-        int handles;     /* of these that libuv still has, at the end */
+        uv_timer_t step; /* next evaluation of which notifications are due */
+        uv_timer_t tick; /* updates this node's role and announces problems, every second */
+        int handles;     /* timers that libuv has not closed yet, during shutdown */
         size_t id_count;
-        struct watch_check_id *id; /* by id */
-        uint64_t *key;             /* of each service of a host: its record's */
-        instant leads_since;       /* NEVER: it does not */
+        struct watch_check_id *id; /* sorted by ID */
+        uint64_t *key;             /* key of the record of each watched service */
+        instant leads_since;       /* INSTANT_NEVER unless this node is the leader and has a lease */
         instant leader_seen;
-        instant marks_counted; /* when what is left of silences was written last, here */
-        int64_t wall_at_zero_us; /* what the clock on the wall said when instants began, if it is right now; 0: not asked */
+        instant marks_counted; /* when this node last rewrote the remaining time of silences */
+        /* Offset of the wall clock from instant_now(), used to detect a step of the wall clock; 0 if not
+         * measured yet. */
+        int64_t wall_at_zero_us;
         struct problem_list
-                absent; /* announced problems that have left the list; since_us is the instant of that */
+                /* Announced problems that have left the list. In these entries, `since_us` is the instant at
+                 * which the problem disappeared. */
+                absent;
 };
 
 struct watch_time watching_time(void);
-/* Writes a mark for all, or takes it back. 0 or a negative errno. */
+/* Sets a mark (an acknowledgment, a silence or a disabled check) for all nodes. Returns 0 or a negative
+ * errno. */
 int watching_mark(struct watching *w, const struct watch_mark *mark);
+/* Removes a mark for all nodes. */
 void watching_unmark(struct watching *w, enum watch_mark_kind kind, const char *about);
-/* watch_past.c: what a check was told by a trap goes to the board, and from there to one that begins; what
- * checks were told that are no more is erased. */
+/* Records the last trap that a check has received in the replicated alert state. This function and the next
+ * two are defined in watch_past.c. */
 void watching_note_told(struct watching *w, const struct watch_check_id *k,
                         const struct check_result *result);
+/* Passes the recorded trap to a check that is starting on this node. */
 void watching_remember(struct watching *w, const struct watch_check_id *k);
+/* Erases the recorded traps of checks that are no longer configured. */
 void watching_forget_strangers(struct watching *w);
-/* watch_problems.c: once a second. Records events and queues alerts for the changes in the list of problems. */
+/* Records events and queues alerts for the changes in the list of problems. Called once a second. Defined in
+ * watch_problems.c. */
 void watching_announce_problems(struct watching *w, enum desk_role role);
 /* watch_checks.c: once a second. Shares the results of this node's checks and of its groups' checks. */
 void watching_publish_checks(struct watching *w);
 /* The checks that run on other nodes, as an array. */
 json_t *watching_report_checks(const struct watching *w);
 
-/* A watch as its runner has said. False: nobody has. */
+/* The number of services of a watch in each state, as reported by the node that runs the watch. */
 struct watch_summary {
         char node[NAME_SIZE];
         uint16_t up, down, unknown;
 };
+/* Returns false if no node has reported a summary of the watch. */
 bool watching_summary(const struct watching *w, int watch, struct watch_summary *ret_summary);

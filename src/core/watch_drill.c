@@ -1,9 +1,10 @@
-/* `haven drill GROUP`: a failover on purpose, on the node that runs the group.
+/* Implements `haven drill GROUP`, a deliberate failover test, on the node that runs the group.
  *
- * The node says that it is no longer fit for the group, so the leader looks for another. Only when one has
- * been found does the group fail here, as if it could not be mended: what nobody can take over is not
- * touched. The node is unfit until the client has measured (haven(8), command_drill.c), or DRILL_MAX. The
- * result goes to the board. */
+ * The node first reports that it is ineligible for the group, so that the leader looks for another node. Only
+ * when the leader has found one does the node simulate an unrecoverable failure of the group. A group that no
+ * other node can take over is therefore not interrupted. The node stays ineligible until the client has
+ * measured the outage (haven(8), command_drill.c), or for DRILL_MAX. The result is stored in the replicated
+ * alert state. */
 #include "core/watch.h"
 
 #include "base/bytes.h"
@@ -18,14 +19,14 @@
 
 #define RECORD_VERSION 1
 #define RECORD_MAX     (1 + 3 * (1 + NAME_SIZE) + 8 + 8)
-#define SETTLED        10000000   /* microseconds that a group must have been here */
-#define TAKER_WITHIN   span_s(5)  /* the leader decides within a heartbeat or two */
-#define DRILL_MAX      span_s(90) /* a client that died leaves no node unfit */
+#define SETTLED        10000000   /* how long the group must have run here, in microseconds */
+#define TAKER_WITHIN   span_s(5)  /* time to find a new owner; normally one or two heartbeats */
+#define DRILL_MAX      span_s(90) /* ends the drill if the client has died */
 
 struct drill {
-        uint32_t group; /* its id: a reload may move it */
+        uint32_t group; /* group ID, because a reload can change the index */
         instant began;
-        struct api_reply *reply; /* until somebody takes the group over */
+        struct api_reply *reply; /* the client; NULL once a new owner has been chosen */
         char who[32], taker[NAME_SIZE];
         struct epoch epoch;
 };
@@ -35,7 +36,7 @@ struct proof {
         int64_t wall_us, outage_us;
 };
 
-/* --- the proof --- */
+/* --- The record of the result --- */
 
 static void write_proof(struct core *core, const struct proof *p)
 {
@@ -81,14 +82,14 @@ void core_drill_view(const struct core *core, const char *group, struct view_dri
         v->outage_us = p.outage_us;
 }
 
-/* --- the failure --- */
+/* --- The simulated failure --- */
 
 bool core_drills(const struct core *core, uint32_t group)
 {
         return core->drill && core->drill->group == group;
 }
 
-/* Index of its group; -1: a reload has taken it away. */
+/* Returns the index of the drill's group, or -1 if a reload has removed the group. */
 static int group_of(const struct core *core, const struct drill *d)
 {
         for (size_t i = 0; i < core->config->group_count; i++)
@@ -109,7 +110,8 @@ static bool another_may_take(const struct core *core, const struct config_group 
         return false;
 }
 
-/* Why it would cost more than a failover does, in `text`; false: it would not. */
+/* Returns true, with the reason in `text`, if a drill is impossible or would cause a longer outage than a
+ * failover. */
 static bool refuses(const struct core *core, int group, char *text, size_t size)
 {
         const struct config_group *g = &core->config->group[group];
@@ -154,7 +156,7 @@ static bool refuses(const struct core *core, int group, char *text, size_t size)
         return true;
 }
 
-/* Whom a client of the group asks, as "ADDRESS PORT"; port 0 where no check names one. */
+/* Describes where clients reach the group, as "ADDRESS PORT". The port is 0 if no check names one. */
 static void target_of(const struct config_group *g, char *text, size_t size)
 {
         char address[IP_TEXT] = "none";
@@ -244,7 +246,7 @@ void core_drill(struct core *core, const struct request *c, struct api_reply *re
         api_reply_send(reply, 0, text);
 }
 
-/* Somebody has been found: now it fails. */
+/* Simulates the failure, after the leader has chosen `taker` as the new owner. */
 static void fail(struct core *core, struct drill *d, int group, uint8_t taker)
 {
         struct api_reply *reply = d->reply;

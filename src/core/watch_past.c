@@ -1,4 +1,5 @@
-/* What was told by traps, from the checks that run here to the board, and back to those that begin here. */
+/* Stores the last trap that each `trap` check on this node has received in the replicated alert state, and
+ * restores it when such a check starts on this node. */
 #include "core/watch.h"
 
 #include "base/text.h"
@@ -15,7 +16,8 @@ static bool read_past(const struct watching *w, const char *name, struct watch_p
         return r && watch_past_decode(r->bytes, r->n, ret_past) == 0;
 }
 
-/* Clocks that are read one after the other differ by what lies between. */
+/* Returns whether both records describe the same trap. The times may differ slightly, because they are
+ * computed from two clocks that are not read at the same moment. */
 static bool is_same(const struct watch_past *a, const struct watch_past *b)
 {
         int64_t apart = a->wall_us - b->wall_us;

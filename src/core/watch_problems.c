@@ -1,7 +1,7 @@
 /* Records an event and sends alerts when a problem is confirmed and when it clears.
  *
- * The node that delivers alerts does this for the whole cluster. Announced problems are kept in the replicated alert state,
- * so that a new leader or a restarted havend does not announce them again. */
+ * The node that delivers alerts does this for the whole cluster. Announced problems are kept in the
+ * replicated alert state, so that a new leader or a restarted havend does not announce them again. */
 #include "core/watch.h"
 
 #include "base/text.h"
@@ -10,8 +10,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* After a restart, a node needs time to find its problems again. A warning is not listed at all until it is confirmed, so
- * its absence means less than that of a more severe problem. */
+/* How long a problem must be absent before it counts as cleared, because a restarted node needs time to find
+ * its problems again. A warning is not listed at all until it is confirmed, so it must be absent for
+ * longer. */
 #define ABSENT_FOR         span_s(5)
 #define WARNING_ABSENT_FOR span_s(40)
 
@@ -49,7 +50,8 @@ static int write_record(struct watching *w, struct problem p)
         return error;
 }
 
-/* The name by which an alert's `for` setting selects the problem: WATCH:SERVICE, a group, a node, or "". */
+/* Returns the name by which an alert's `for` setting selects the problem: WATCH:SERVICE, a group, a node, or
+ * "". */
 static const char *subject_of(const struct problem *p)
 {
         if (strncmp(p->object, "watch ", strlen("watch ")) == 0)
@@ -57,7 +59,7 @@ static const char *subject_of(const struct problem *p)
         return p->group[0] ? p->group : p->node;
 }
 
-/* The subject of an event about a watched service is the watch. */
+/* Records an event about the problem. For a watched service, the event's subject is the name of the watch. */
 static void record_event(struct watching *w, const struct problem *p, enum code code, const char *text)
 {
         const char *name = subject_of(p);
@@ -68,7 +70,8 @@ static void record_event(struct watching *w, const struct problem *p, enum code 
         keeper_changed(w->keeper);
 }
 
-/* Whether the event's subject and the cause already name everything that problem_place() would add. */
+/* Returns whether the event's subject and the cause already name everything that problem_place() would
+ * add. */
 static bool cause_names_place(const struct problem *p)
 {
         const char *subject = subject_of(p), *name = strchr(p->object, ' ');
@@ -78,7 +81,7 @@ static bool cause_names_place(const struct problem *p)
                p->cause[n] == ' ' && strstr(p->cause, p->node);
 }
 
-/* A problem is announced again if it becomes more severe. */
+/* Announces a confirmed problem once, and again if it becomes more severe. */
 static void announce(struct watching *w, const struct problem *p)
 {
         char place[PROBLEM_PLACE_SIZE], brief[TITLE_SIZE + PROBLEM_TEXT_SIZE];
@@ -88,7 +91,7 @@ static void announce(struct watching *w, const struct problem *p)
         if (read_record(board_get(w->board, key_of(p)), &known) && known.severity >= p->severity)
                 return;
         if (write_record(w, *p) < 0)
-                return; /* tried again in a second */
+                return; /* The next call retries in a second. */
         bool named = cause_names_place(p);
         text_format(brief, sizeof(brief), "%s (%s)%s%s: %s", p->code, problem_severity_name(p->severity),
                     named ? "" : ", ", named ? "" : problem_place(p, place), p->cause);
@@ -118,7 +121,8 @@ static bool is_offline(const struct core *core, const char *name, instant now)
         return false;
 }
 
-/* Whether the problem is listed, or might be missing from the list only because its node cannot report it now. */
+/* Returns whether the problem is listed, or might be missing from the list only because its node cannot
+ * report it at present. */
 static bool may_persist(const struct core *core, const struct problem *p, instant now)
 {
         const struct problem_list *list = core_problems(core);
@@ -135,7 +139,8 @@ static bool may_persist(const struct core *core, const struct problem *p, instan
         return is_offline(core, p->node, now);
 }
 
-/* Adds the announced problems that have left the list, but not for long enough yet, to `absent`. */
+/* Announces the end of each problem that has been absent for long enough. Adds those that have been absent
+ * for a shorter time to `absent`. */
 static void announce_ends(struct watching *w, instant now, struct problem_list *absent)
 {
         const struct board_record *r;
@@ -153,7 +158,7 @@ static void announce_ends(struct watching *w, instant now, struct problem_list *
                         continue;
                 }
                 p.since_us = since.us;
-                (void)problem_list_append(absent, &p); /* without memory, the wait starts again */
+                (void)problem_list_append(absent, &p); /* If this fails, the wait starts again. */
         }
 }
 

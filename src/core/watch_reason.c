@@ -1,5 +1,5 @@
-/* Who wanted maintenance, and why. The cluster's document says only that it is on: the words go by the board.
- */
+/* Records who has turned maintenance on, and why. The replicated state only says that maintenance is on, so
+ * the user name and the comment are stored in the replicated alert state. */
 #include "core/watch.h"
 
 #include "api/view_text.h"
@@ -12,12 +12,13 @@
 #include <stdio.h>
 #include <string.h>
 
-/* version u8, who text, why text, UTC microseconds at which it ends by itself u64, 0: it does not; more may
- * follow one day */
+/* Record format: version u8, user text, comment text, expiry time u64 (UTC in microseconds; 0: no time
+ * limit). Later releases may append fields. */
 #define RECORD_VERSION 1
-#define SLACK_US       60000000 /* the leader counts the time, by its own clock */
+/* Tolerance for the expiry time, because the leader measures the duration with its own clock. */
+#define SLACK_US 60000000
 
-/* `name` is empty for the whole cluster. */
+/* Returns the key of the record. `name` is empty for the whole cluster. */
 static uint64_t key_of(const char *type, const char *name)
 {
         char text[2 * NAME_SIZE];
@@ -74,10 +75,11 @@ static void add(char *text, size_t size, const char *before, const char *part, c
 
 struct explanation {
         char who[32], why[64];
-        char text[160]; /* both, and the remaining time */
+        char text[160]; /* `who`, `why` and the remaining time, for display */
 };
 
-/* Nothing is said by nodes of earlier releases: what an order before theirs has left is over by its time. */
+/* Reads the record, and ignores it if it has expired. Nodes with earlier releases write no record, so an
+ * expired one may be left over from a previous maintenance. */
 static struct explanation read_reason(const struct core *core, uint64_t record, span left)
 {
         const struct board_record *r = core->watching ? board_get(core->watching->board, record) : NULL;

@@ -1,6 +1,6 @@
-/* Since when groups are where they are. Who has started a group writes it on the board, with the epoch under
- * which that was: so every node knows it, a new leader too, and the next core of the same node goes on with
- * it. */
+/* Tracks since when each group has been running on its node. The node that starts a group writes the time and
+ * the epoch to the replicated alert state. The time is therefore known to every node, including a new leader,
+ * and survives a restart of haven-core. */
 #include "core/watch.h"
 
 #include "base/bytes.h"
@@ -10,7 +10,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* version u8, group text, node text, epoch u32 u32, wall u64 in microseconds; more may follow one day */
+/* Record format: version u8, group text, node text, epoch (two u32), start time u64 (UTC in microseconds).
+ * Later releases may append fields. */
 #define RECORD_VERSION 1
 #define RECORD_MAX     (1 + 2 * (1 + NAME_SIZE) + 8 + 8)
 #define KEY_NAME       (2 * NAME_SIZE + 1)
@@ -21,7 +22,7 @@ struct place {
         int64_t wall_us;
 };
 
-/* Each node has records of its own, so that no two write the same one. */
+/* Returns the key of the record. Each node has its own records, so that no two nodes write the same one. */
 static uint64_t key_of(const char *group, const char *node)
 {
         char name[KEY_NAME];
@@ -79,7 +80,7 @@ int64_t core_since(const struct core *core, int group, int node, struct epoch ep
         return find_place(core, group, node, epoch, &p) ? p.wall_us : 0;
 }
 
-/* --- the one that has it --- */
+/* --- Recording on the active node --- */
 
 struct search {
         const struct place *place;
@@ -102,14 +103,16 @@ static void on_event(void *user, const struct view_event *e)
 {
         struct search *s = user;
 
-        /* the first of them: a core that goes on with a group tells it again */
+        /* Use the first matching event, because a haven-core that adopts the group records the start
+         * again. */
         if (s->wall_us == 0 && strcmp(e->subject, s->place->group) == 0 &&
             strcmp(e->kind, note_kind_name(NOTE_GROUP_STARTED)) == 0 && has_epoch(e, s->epoch))
                 s->wall_us = e->wall_us;
 }
 
-/* What ran before this core and has no record was started by an earlier release, or the board was lost: the
- * journal knows, or nobody. */
+/* Searches the journal for the start time of an adopted group that has no record. This happens if an earlier
+ * release started the group, or if the replicated alert state was lost. Returns 0 if the journal has no such
+ * event. */
 static int64_t look_back(const struct core *core, const struct place *p)
 {
         struct search s = {.place = p};
@@ -119,7 +122,7 @@ static int64_t look_back(const struct core *core, const struct place *p)
         return s.wall_us;
 }
 
-/* Of groups that are in no file any more. */
+/* Erases the records of groups and nodes that are no longer configured. */
 static void forget_strangers(struct watching *w)
 {
         const struct config *config = w->core->config;
@@ -142,7 +145,7 @@ static bool was_here_before(const struct core *core, const struct cluster_tenure
         return false;
 }
 
-/* Index of the group, if it runs here and nothing says yet since when; else -1. */
+/* Returns the index of the group if it runs on this node and has no record yet, and otherwise -1. */
 static int unsaid(const struct core *core, const struct cluster_tenure *t)
 {
         struct place p;
@@ -153,9 +156,10 @@ static int unsaid(const struct core *core, const struct cluster_tenure *t)
         return -1;
 }
 
-#define CLOCK_IS_SET 60000000 /* no less is worth a record */
+#define CLOCK_IS_SET 60000000 /* smallest clock step that updates the records, in microseconds */
 
-/* A machine without a clock of its own boots in the year 2000, and is told the time later. */
+/* Adjusts this node's records after a step of the wall clock. For example, a machine without a real-time
+ * clock boots in the year 2000 and gets the correct time later. */
 static void follow_clock(struct core *core, const struct cluster_promise *promise)
 {
         struct watching *w = core->watching;
@@ -182,7 +186,7 @@ void core_since_turn(struct core *core)
         if (!core->watching)
                 return;
         follow_clock(core, promise);
-        if (!core->looked) /* the first turn: what is held now was held by the core before */
+        if (!core->looked) /* In the first turn, all held groups come from the previous haven-core. */
                 core->found = *promise;
         core->looked = true;
         for (uint8_t i = 0; i < promise->tenure_count; i++) {

@@ -1,4 +1,5 @@
-/* What is watched, for people: the status, the list of all checks, and what people say about them. */
+/* The operator's interface to watches: their part of the status, the list for `haven checks`, and the
+ * commands that acknowledge failures and suppress alerts. */
 #include "core/watch.h"
 
 #include "api/view_json.h"
@@ -16,7 +17,8 @@ static const char *const state_names[] = {[WATCHED_UNKNOWN] = "unknown",
 static const char *const mark_names[] = {
         [MARK_ACKNOWLEDGED] = "acknowledged", [MARK_SILENCED] = "silenced", [MARK_DISABLED] = "disabled"};
 
-/* What is down comes before what is unknown, and the oldest first. */
+/* Returns whether `t` ranks before `than`: down comes before unknown, and then the oldest failure comes
+ * first. */
 static bool is_worse(const struct watched *t, const struct watched *than)
 {
         return t->state != than->state ? t->state == WATCHED_DOWN : instant_before(t->since, than->since);
@@ -74,7 +76,7 @@ void core_watch_view(const struct core *core, struct view *v)
         v->alerts_waiting = (int)desk.waiting;
         int64_t old = desk.oldest_wall_us ? watching_time().wall_us - desk.oldest_wall_us : 0;
         if (old < 10000000 && desk.trouble[0] == '\0' && desk.dropped == 0)
-                return; /* on its way */
+                return; /* Delivery is working normally. */
         text_format(v->alerts_text, sizeof(v->alerts_text), "%zu pending (oldest %s)%s%s%s", desk.waiting,
                     duration_readable(span_us(old), age), desk.trouble[0] ? "; " : "", desk.trouble,
                     desk.dropped ? "; some alerts were dropped, see the log" : "");
@@ -85,7 +87,7 @@ static void set_text(json_t *object, const char *key, const char *text)
         json_object_set_new(object, key, text_to_json(text));
 }
 
-/* Why it is told to nobody, or "". */
+/* Returns the reason why the service's alerts are suppressed, or "". */
 static const char *quiet_of(const struct watching *w, const struct watched *t, const struct watch_time *time)
 {
         static const enum watch_mark_kind kinds[] = {MARK_DISABLED, MARK_SILENCED, MARK_ACKNOWLEDGED};
@@ -96,7 +98,7 @@ static const char *quiet_of(const struct watching *w, const struct watched *t, c
         return t->blocked ? "behind a failure" : t->flapping ? "flapping" : "";
 }
 
-/* Of each watch, how many are known to be unknown, one by one. */
+/* Counts, for each watch, the services that are individually known to be uncheckable (WATCHED_BLIND). */
 static void count_blind(const struct watching *w, int count[static WATCHES_MAX])
 {
         memset(count, 0, WATCHES_MAX * sizeof(*count));
@@ -105,7 +107,8 @@ static void count_blind(const struct watching *w, int count[static WATCHES_MAX])
                         watches_get(w->watches, i)->state == WATCHED_BLIND;
 }
 
-/* Of what another node runs, failures are known one by one, the rest by number. */
+/* Returns the service's state as far as this node knows it. If another node runs the watch, only the failures
+ * are known individually, and the other states must be inferred from the counts in the summary. */
 static enum watched_state state_seen(const struct watching *w, const struct watched *t, const int *blind)
 {
         struct watch_summary summary;
@@ -117,7 +120,8 @@ static enum watched_state state_seen(const struct watching *w, const struct watc
                        : WATCHED_UNKNOWN;
 }
 
-/* Only failures are shared in detail. Of any other result, a node that no longer runs the watch has an outdated copy. */
+/* Returns whether this node has current details of the service. Only failures are shared in detail, so any
+ * other result is outdated on a node that does not run the watch. */
 static bool knows_details(const struct watching *w, const struct watched *t)
 {
         return watches_runs(w->watches, t->watch) || watched_fails(t);
@@ -189,7 +193,7 @@ json_t *core_watch_report(void *user)
         return report;
 }
 
-/* --- orders --- */
+/* --- Commands --- */
 
 static void enable(struct watching *w, const char *about, const char *who, struct api_reply *reply)
 {
@@ -223,7 +227,8 @@ static bool has_mark(const struct watching *w, const struct watch_mark *mark)
         return false;
 }
 
-/* An acknowledgment does not cover the failures that begin after it. */
+/* Returns whether every current failure is acknowledged. An acknowledgment does not cover failures that begin
+ * after it. */
 static bool all_are_acknowledged(const struct watching *w, instant now)
 {
         for (size_t i = 0; i < watches_count(w->watches); i++) {

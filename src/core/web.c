@@ -1,4 +1,5 @@
-/* haven-web runs while the configuration has a web section, with its settings. */
+/* Runs and supervises haven-web while the configuration has a `web` section. The settings are passed on its
+ * command line. */
 #include "core/core.h"
 
 #include "base/duration.h"
@@ -18,7 +19,7 @@
 #define RETRY_MAX    span_s(20)
 #define STABLE_AFTER span_s(10) /* a haven-web that has run this long has recovered */
 #define HUNG_AFTER   span_s(20) /* haven-web reports every 5 s */
-#define RETRY_PORTS  span_s(30) /* a haven-web that could not open all its ports is replaced this often */
+#define RETRY_PORTS  span_s(30) /* A haven-web that could not open all its ports is replaced this often. */
 #define HANDOVER_MS  15000      /* longer than haven-web waits for its successor */
 
 #define WORDS_MAX (20 + 2 * (WEB_ADDRESSES_MAX + 2 * WEB_TRUSTED_MAX + NODES_MAX + 64))
@@ -31,17 +32,17 @@ static const struct problem_type web_server_failed = {
 };
 
 struct web_way {
-        struct child *child; /* NULL: none runs */
-        int life;            /* carries the reports of haven-web (web/lifecycle.h); -1: none */
+        struct child *child; /* haven-web, or NULL if it is not running */
+        int life;            /* socket for the reports of haven-web (web/lifecycle.h), or -1 */
         pid_t predecessor;   /* a replaced haven-web, which serves until its successor listens */
         instant predecessor_until;
         instant started;
-        instant due;                 /* when it is started again */
-        const struct config *config; /* in force when it was last looked at */
-        char *words;                 /* with which it runs, a line each */
+        instant due;                 /* earliest time to restart haven-web */
+        const struct config *config; /* the configuration at the last comparison */
+        char *words;                 /* arguments of the running haven-web, one per line */
         span retry;                  /* the latest restart delay; zero once haven-web is stable */
         instant examined;
-        span silent;                     /* since the latest report, without the pauses of this process */
+        span silent;                     /* time since the latest report, excluding pauses of haven-core */
         bool healthy;                    /* the latest report of the running haven-web was "ok" */
         char error[PROBLEM_TEXT_SIZE];   /* the error that the running haven-web has reported, or "" */
         char failure[PROBLEM_TEXT_SIZE]; /* the cause of the problem; "": there is no problem */
@@ -117,7 +118,8 @@ static void add_networks(struct words *w, const char *option, const struct confi
         char ip[IP_TEXT];
 
         for (size_t i = 0; i < count && w->count < WORDS_MAX; i++) {
-                /* An older haven-web accepts only addresses. It is started if a downgrade has been installed. */
+                /* A single host is passed without a prefix length, because an older haven-web accepts only
+                 * plain addresses. That version is started if a downgrade has been installed. */
                 bool is_host = list[i].bits == 8 * ip_size(&list[i].ip);
                 text_format(w->text[w->count], sizeof(w->text[0]), is_host ? "%s" : "%s/%u",
                             ip_format(&list[i].ip, ip), list[i].bits);
@@ -131,7 +133,8 @@ static void add_port(struct words *w, const char *option, uint16_t port)
         add(w, option, w->text[w->count]);
 }
 
-/* What haven-web is told. The first place is its program's; the texts are the configuration's. */
+/* Builds the arguments of haven-web. The first element is left free for the program, and some elements point
+ * into the configuration. */
 static void make_words(const struct core *core, struct words *w)
 {
         const struct config_web *c = &core->config->web;
@@ -158,7 +161,7 @@ static void make_words(const struct core *core, struct words *w)
                 add(w, "-n", *host);
 }
 
-/* All of them in one text, which the caller frees. */
+/* Returns the arguments as one string, which the caller frees. */
 static char *join(const struct words *w)
 {
         char *text = NULL;
@@ -166,7 +169,7 @@ static char *join(const struct words *w)
         FILE *to = open_memstream(&text, &size);
 
         if (!to)
-                abort(); /* the next core may find some memory */
+                abort(); /* Out of memory; the supervisor restarts this process. */
         for (size_t i = 1; i < w->count; i++)
                 fprintf(to, "%s\n", w->word[i]);
         fclose(to);
@@ -213,7 +216,7 @@ static void start(struct core *core, struct web_way *w)
                 restart_later(w, "cannot be started", strerror(-error));
 }
 
-/* With `replaced`, haven-web keeps serving until its successor listens. */
+/* Stops haven-web. With `replaced`, it keeps serving until its successor listens. */
 static void stop(struct web_way *w, bool replaced)
 {
         if (w->child && !replaced)
@@ -228,7 +231,8 @@ static void stop(struct web_way *w, bool replaced)
         w->due = INSTANT_LONG_AGO;
 }
 
-/* Most reloads change nothing for it: then it stays, and with it whoever follows the page. */
+/* Returns whether the running haven-web has the configured settings. Most reloads do not change them, and
+ * haven-web then keeps running so that dashboards stay connected. */
 static bool is_as_wanted(const struct core *core, struct web_way *w)
 {
         struct words words = {0};

@@ -1,3 +1,4 @@
+/* The worker thread with which haven-core writes its state file. */
 #include "core/writer.h"
 
 #include "child/beside.h"
@@ -12,7 +13,7 @@ struct writer {
         writer_done_fn *on_done;
         void *user;
         struct beside *beside;
-        /* the thread's while it is busy */
+        /* The following fields belong to the worker thread while it is busy. */
         struct state state;
         int error;
 };
@@ -40,7 +41,8 @@ int writer_new(uv_loop_t *loop, const char *dir, writer_done_fn *on_done, void *
         if (!w)
                 return -ENOMEM;
         *w = (struct writer){.dir = dir, .on_done = on_done, .user = user};
-        /* real-time where permitted: under load a vote must not wait for the processor */
+        /* Use real-time priority if permitted. A vote is sent only after this write, and must not wait for a
+         * CPU on a busy machine. */
         error = beside_new(&(struct beside_setup){.loop = loop,
                                                   .policy = SCHED_RR,
                                                   .priority = PRIORITY_CORE - 1,
