@@ -1,3 +1,5 @@
+/* JSON encoding and decoding of the calls and reports of `haven database`. Linked into haven-core and
+ * haven-data. */
 #include "data/call.h"
 
 #include "base/text.h"
@@ -9,7 +11,7 @@ static const char *const operations[DATA_OPERATIONS] = {"status",  "pause",   "r
                                                         "restart", "rebuild", "adopt"};
 static const char *const states[DATA_STATES] = {"idle", "running", "done", "failed"};
 
-/* `count` if the name is not in the list. */
+/* Returns the index of `name` in `names`, or `count` if the name is not in the list. */
 static int find(const char *const *names, int count, const char *name)
 {
         int i = 0;
@@ -61,7 +63,8 @@ size_t data_report_write(const struct data_report *r, char *text, size_t size)
                     text, size);
 }
 
-/* The prefix saves parsing each of the other messages twice. */
+/* Parses a message if it begins with `prefix`. Testing the prefix avoids parsing every other type of message
+ * twice. */
 static json_t *load(const char *text, size_t n, const char *prefix)
 {
         if (n < strlen(prefix) || memcmp(text, prefix, strlen(prefix)) != 0)

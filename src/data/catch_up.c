@@ -1,18 +1,20 @@
+/* Measures how long a replica needs to apply the changes that it has received. Called from the main loop of
+ * haven-data. */
 #include "data/catch_up.h"
 
-#define ROUND_MS      2000 /* the longest delay that a backlog may add to a switchover */
-#define BLOCKED_MS    500  /* before a switchover, shorter queries may finish */
+#define ROUND_MS      2000 /* Longest delay that a backlog may add to a switchover. */
+#define BLOCKED_MS    500  /* Before a switchover, blocking queries get this long to finish. */
 #define PAUSE_MS      5
 #define PAUSE_MOST_MS 100
 
 static struct {
         pid_t server;
         struct epoch switchover;
-        bool caught_up; /* since that switchover was announced */
+        bool caught_up; /* The replica has caught up since `switchover` was announced. */
         bool behind;
-        uint64_t goal;  /* of the present round; 0: there is no backlog */
-        uint64_t began; /* of that round */
-        bool late;      /* it was seen unfinished after ROUND_MS */
+        uint64_t goal;  /* Position at which the current round ends; 0 if there is no backlog. */
+        uint64_t began; /* Start time of the current round. */
+        bool late;      /* The current round was still unfinished after ROUND_MS. */
 } state;
 
 void data_unblock(struct data *d)

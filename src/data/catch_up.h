@@ -1,14 +1,18 @@
-/* catch_up.h - whether a replica could be promoted promptly, and the sessions that prevent it.
+/* Determines in haven-data whether a replica could be promoted quickly, and ends the client sessions that
+ * prevent this.
  *
- * A promotion has to apply everything that the replica has received. That time is measured in rounds: a round notes
- * what has been received, and ends when that much is applied. */
+ * Before a replica can be promoted, it must apply everything that it has received. The time that this takes
+ * is measured in rounds. A round records the position that the replica has received, and ends when the
+ * replica has applied that position. */
 #pragma once
 
 #include "data/engine.h"
 
-/* After the look. Sets is.behind and is.caught_up. Before a switchover, also ends the sessions that block the replica. */
+/* Sets is.behind and is.caught_up. Before a switchover, also ends the sessions that block the replica. Call
+ * this after the engine's look(). */
 void data_catch_up_look(struct data *d);
-/* Shortens the pause before the next turn while a switchover waits for the result. */
+/* Returns the delay in ms before the next loop iteration: `pause`, or less while a switchover waits for the
+ * replica to catch up. */
 uint32_t data_catch_up_pause(const struct data *d, uint32_t pause);
 /* Ends the sessions that keep this replica from applying changes or from being promoted. */
 void data_unblock(struct data *d);

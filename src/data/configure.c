@@ -1,3 +1,4 @@
+/* Converts a database resource of haven.conf into the settings that are sent to haven-data. */
 #include "data/configure.h"
 
 #include "base/text.h"
@@ -25,7 +26,8 @@ static void add_virtual_ips(struct data_addresses *list, const struct config_gro
                         add_address(list, &g->resource[i].ip);
 }
 
-/* The kernel can choose a virtual IP as the source of a connection if it is an IPv6 address or has routes. */
+/* Lists the addresses from which the group's nodes can connect. The kernel can choose a virtual IP as the
+ * source of a connection if the virtual IP is an IPv6 address or has routes. */
 static void find_sources(struct data_addresses *list, const struct config *c, const struct config_group *g)
 {
         for (size_t i = 0; i < g->node_count; i++)

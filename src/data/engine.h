@@ -1,11 +1,13 @@
-/* engine.h - what haven-data asks of a database engine, and what it gives it.
+/* The interface between haven-data and its database engines (PostgreSQL, MariaDB and DRBD).
  *
- * haven-data is one loop with one server: the engine looks at it, then takes one step towards what is wanted
- * (talk.h). Looks and steps may wait for the server and the disk, for DATA_PATIENCE_MS at most: nothing else
- * depends on this process. What takes longer is a job: a program beside the loop.
+ * haven-data is a single-threaded loop that manages one server. In each iteration, the engine inspects the
+ * server (a "look") and then takes one step toward the desired state (talk.h). A look or a step may block on
+ * the server or the disk for at most DATA_PATIENCE_MS; nothing else depends on this process. Longer work runs
+ * as a "job", which is a child process that runs while the loop continues.
  *
- * What all engines owe the rules of copies is done here, once: which epochs were left, whose the data is, and
- * whether it is what this node remembers (memory.h). */
+ * haven-data implements the parts of the replication rules (K1 to K11 in docs/rules.md) that all engines
+ * share. It records which epochs have ended, checks to which group the data belongs, and checks that the data
+ * matches this node's state file (memory.h). */
 #pragma once
 
 #include "data/memory.h"
@@ -21,148 +23,176 @@ struct data;
 struct data_operations;
 
 enum data_step {
-        DATA_DONE,  /* all is as wanted: looked at again in `look_ms` */
-        DATA_AGAIN, /* something is under way: the next turn comes soon, sooner when a job or server ends */
-        DATA_FAILED /* data_text() says why. Tried again after a pause that grows to 10 s */
+        DATA_DONE, /* The desired state is reached. The next iteration runs after `look_ms`. */
+        /* Work is in progress. The next iteration runs soon, or at once when a job or the server exits. */
+        DATA_AGAIN,
+        /* The status text has the reason. The step is retried after a delay that grows to 10 s. */
+        DATA_FAILED
 };
 
 struct data_engine {
         const char *name;
-        uint8_t set_max;  /* 2: its server can wait for one other only; 0: for all */
-        const char *log;  /* directory below the data that may lie on a disk of its own; NULL: none */
-        uint16_t look_ms; /* between looks when nothing happens; 0: 250 */
-        /* Once, as the server's user, after settings and memory were read. Anything but 0 ends the program,
-         * data_text() says why. */
+        /* Maximum size of the synchronous set: 2 if the primary can wait for only one replica; 0 if
+         * unlimited. */
+        uint8_t set_max;
+        /* Subdirectory of the data directory that may be on a separate disk; NULL if there is none. */
+        const char *log;
+        uint16_t look_ms; /* Interval between looks while idle; 0 means 250 ms. */
+        /* Initializes the engine. Called once, as the server's user, after the settings and the state file
+         * have been read. A nonzero result terminates haven-data; the engine gives the reason with
+         * data_text(). */
         int (*begin)(struct data *d);
-        /* Fills d->is, which is empty but for the text: role (FAILED is for steps), position, waits,
-         * complete, answers, told, follower; lag, as far as it knows; and data: NONE, FOUND when there is any
-         * (whose it is, is judged by its mark afterwards), STALE when the engine itself can tell that it is
-         * older than d->memory says, UNKNOWN as long as it cannot. The role must be LEADER for every server
-         * that takes writes, whoever made it so; and what it was (d->was.role) for one that runs and does not
-         * answer in time: a role is not lost so. An engine with `probe` also fills d->seen. */
+        /* Inspects the server and fills in d->is, of which only the status text is kept from the previous
+         * iteration. Sets `role`, `position`, `waits`, `complete`, `answers`, `told`, `follower`, `data` and,
+         * if known, `lag`. An engine that has probe() also fills in d->seen.
+         *
+         * `data` is DATA_COPY_NONE if there is no data, and DATA_COPY_FOUND if there is any; the caller then
+         * checks the marker. It is DATA_COPY_STALE if the engine can tell that the data is older than
+         * d->memory records, and DATA_COPY_UNKNOWN while the engine cannot tell yet.
+         *
+         * `role` must be DATA_ROLE_LEADER for every server that accepts writes, regardless of who promoted
+         * it. A running server that does not respond in time keeps its previous role (d->was.role).
+         * DATA_ROLE_FAILED is reserved for failed steps. */
         void (*look)(struct data *d);
-        /* One step towards following d->want.owner; DATA_NOBODY or ourselves: runs, read-only, or is down
-         * when there is no data. A server that takes writes is ended first. */
+        /* Takes one step toward replicating from d->want.owner. If the owner is DATA_NOBODY or this node, the
+         * server is to run read-only, or stay stopped if there is no data. A server that accepts writes is
+         * stopped first. */
         enum data_step (*follow)(struct data *d);
-        /* One step towards leading, with d->want.wait in force before the first write. Called only when
-         * d->want.epoch may be entered. Immediately before the server begins to take writes:
-         * data_lead_begin(). For a server that leads already (d->is.epoch): sees to `wait`, and to the epoch
-         * if that is a newer one. */
+        /* Takes one step toward being the primary. d->want.wait must be in effect before the first write.
+         * Called only if d->want.epoch may be entered. The engine must call data_lead_begin() immediately
+         * before the server begins to accept writes. If the server is already the primary (d->is.epoch),
+         * applies d->want.wait, and enters d->want.epoch if that epoch is newer. */
         enum data_step (*lead)(struct data *d);
-        /* One step towards a clean end. */
+        /* Takes one step toward a clean shutdown. */
         enum data_step (*down)(struct data *d);
-        const struct data_operations *operations; /* operation.h; NULL: it has none */
-        /* For `haven check`, instead of all of the above; may be NULL. Prints one line on standard output for each
-         * setting that haven would override and for each incompatibility. It runs as the server's user, has no state
-         * file and no secret, and must change nothing. */
+        /* See operation.h; NULL if the engine supports no operations. */
+        const struct data_operations *operations;
+        /* Implements `haven check`, which calls none of the functions above. Prints one line on standard
+         * output for each setting that haven would override and for each incompatibility. Runs as the
+         * server's user, without a state file or secret, and must change nothing. May be NULL. */
         void (*check)(struct data *d);
-        /* Runs in a child process that has none of the engine's descriptors. Connects to the server, runs a query,
-         * and waits for the answer without a time limit. An error is an answer too. False: the server's queue of new
-         * connections is full, so the probe must be repeated. May be NULL. */
+        /* Connects to the server, runs a query, and waits for the response without a time limit. An error
+         * counts as a response. Returns false if the server's listen queue is full, in which case the probe
+         * must be repeated. Runs in a child process that has none of the engine's descriptors. May be
+         * NULL. */
         bool (*probe)(struct data *d);
         /* Ends the client sessions that keep this replica from applying changes or from being promoted, and returns
          * their number. Must be cheap if there are none. May be NULL. */
         unsigned (*unblock)(struct data *d);
 };
 
-/* What a look has seen, apart from what the core is told. All zeros before each look. */
+/* Results of a look that are not reported to haven-core. Zeroed before each look. */
 struct data_seen {
-        pid_t pid;       /* the server's main process; 0: none runs */
-        bool silent;     /* it runs, and the look got no complete answer */
-        bool restarting; /* the engine restarts the server as a part of its promotion */
-        /* Of a replica, in any unit that grows. They are equal when nothing is left to apply. */
+        pid_t pid;       /* Main process of the server; 0 if it is not running. */
+        bool silent;     /* The server is running, but did not respond completely during the look. */
+        bool restarting; /* The engine is restarting the server as part of a promotion. */
+        /* Replication positions of a replica, in any increasing unit. They are equal when nothing is left to
+         * apply. */
         uint64_t received, applied;
 };
 
-/* One program beside the loop. */
+/* A child process that runs while the main loop continues. */
 struct data_job {
-        pid_t pid;        /* 0: none runs */
-        int output;       /* -1: none */
-        const char *name; /* as the engine calls it; stays after its end; NULL: none since data_job_clear() */
-        int status;       /* as from waitpid(2), when it has ended */
-        char said[2048];  /* the end of its output and errors, made safe */
-        uint64_t ending;  /* data_now_ms() after which it is killed; 0: it is not being ended */
+        pid_t pid;  /* 0 if no job is running. */
+        int output; /* Pipe from the job's standard output and error; -1 if closed. */
+        /* Name given by the engine. Remains set after the job exits, until data_job_clear() resets it to
+         * NULL. */
+        const char *name;
+        int status;      /* Status from waitpid(2), valid after the job has exited. */
+        char said[2048]; /* The end of the job's output, with NUL bytes replaced by spaces. */
+        /* Time (data_now_ms()) at which the job gets SIGKILL; 0 unless it is being terminated. */
+        uint64_t ending;
 };
 
-/* The server, when this process has started it; it outlives us. */
+/* The server process, if this haven-data process started it. The server keeps running when haven-data
+ * exits. */
 struct data_server {
-        pid_t pid;  /* 0: ended, or never started by us */
-        bool ended; /* since it was started: `status` says how */
+        pid_t pid;  /* 0 if the server has exited or was not started by this process. */
+        bool ended; /* The server has exited; `status` is from waitpid(2). */
         int status;
 };
 
 struct data {
         const struct data_engine *engine;
         struct data_settings settings;
-        struct data_want want;  /* DATA_DOWN with no epoch until the core has spoken */
-        bool wanted;            /* the core has spoken */
-        struct data_is is, was; /* `was`: at the end of the turn before */
-        bool empty; /* the last look found NONE. (is.data is STALE then, if this node remembers data and nobody has
-                       decided yet whose counts) */
+        struct data_want want;  /* Desired state; DATA_DOWN without an epoch until haven-core has sent one. */
+        bool wanted;            /* haven-core has sent a desired state. */
+        struct data_is is, was; /* Observed state, and its value at the end of the previous iteration. */
+        /* The last look found no data. is.data is nevertheless DATA_COPY_STALE if the state file records
+         * earlier data and the cluster has not yet decided whose data to use. */
+        bool empty;
         struct data_seen seen;
         uint64_t silent_ms,
-                stalled_ms; /* for how long seen.silent and is.stalled have held for this server */
+                stalled_ms; /* How long seen.silent and is.stalled have been true for this server process. */
         struct data_memory memory;
         struct data_job job;
-        struct data_job side; /* a second job, independent of the first */
+        struct data_job side; /* A second job, independent of `job`. */
         struct data_server server;
-        bool leading; /* between data_lead_begin() and the look that sees it lead */
-        int talk;     /* the core */
-        int gone;  /* wakes the loop while it can be read: a pidfd of a server that somebody else has started,
-                      or what an engine listens on; -1: none */
-        void *own; /* the engine's */
+        /* A promotion is in progress: data_lead_begin() was called, but no look has seen the server as
+         * primary yet. */
+        bool leading;
+        int talk; /* Socket to haven-core. */
+        /* Descriptor that wakes the loop while it is readable, or -1. This is the pidfd of a server that
+         * another process started, or a listening socket of the engine. */
+        int gone;
+        void *own; /* Private state of the engine. */
 };
 
-/* K5, K7: writes down that this epoch is entered, and marks the data, before it is: 0, or a negative errno,
- * then do not go on. */
+/* Writes the marker and records on disk that d->want.epoch is entered (K5, K7). Must be called before the
+ * server accepts writes. Returns 0, or a negative errno, in which case the promotion must not proceed. */
 int data_lead_begin(struct data *d);
-/* It did not come to that: the epoch counts as left. */
+/* Records that the promotion failed or that the server is no longer the primary. The epoch cannot be entered
+ * again. */
 void data_lead_failed(struct data *d);
 
-/* K7: what is in the data directory will be no more what it was (a rewind, a clone): until this node sees
- * itself in a newer set, it is DATA_COPY_STALE. To be called before; 0, or a negative errno, then do not go
- * on. */
+/* Invalidates the marker (K7). Must be called before the data is replaced, as by a rewind or a clone. The
+ * data is then DATA_COPY_STALE until this node joins a newer synchronous set. Returns 0, or a negative errno,
+ * in which case the caller must not modify the data. */
 int data_copy_void(struct data *d);
-/* It was DATA_COPY_MARKED before, has only lost what no other node had, and is whole again: it counts as
- * before. */
+/* Undoes data_copy_void(). Call this only if the data was DATA_COPY_MARKED before, is complete again, and has
+ * lost only writes that no other node had. Returns 0 or a negative errno. */
 int data_copy_restore(struct data *d);
 
-/* `argv[0]` is an absolute path; `environment` (may be NULL) is added to ours, "NAME=VALUE". One at a time:
- * -EBUSY. What it says is kept in job.said. */
+/* Starts a job, whose output is collected in d->job.said. `argv[0]` must be an absolute path. `environment`
+ * lists additional "NAME=VALUE" entries and may be NULL. Returns 0 or a negative errno; -EBUSY means that a
+ * job is already running. */
 int data_job_start(struct data *d, const char *name, char *const argv[], char *const environment[]);
 static inline bool data_job_runs(const struct data *d)
 {
         return d->job.pid != 0;
 }
-/* Whether the job of this name has ended, and not been cleared. */
+/* Returns true if the job called `name` has exited and has not been cleared. */
 bool data_job_ended(const struct data *d, const char *name);
-/* Ends it with SIGTERM, after 5 s with SIGKILL, whole process group: the loop goes on meanwhile. */
+/* Sends SIGTERM to the job's process group, and SIGKILL after 5 s. Does not wait for the job to exit. */
 void data_job_end(struct data *d);
+/* Forgets the result of a job that has exited. */
 void data_job_clear(struct data *d);
-/* The same for d->side. */
+/* Like data_job_start() and data_job_end(), but for d->side. */
 int data_side_start(struct data *d, const char *name, char *const argv[]);
 void data_side_end(struct data *d);
 
-/* The server, in a session of its own; standard output and errors are appended to `log`. 0 or a negative
- * errno. */
+/* Starts the server in a new session, with its standard output and error appended to the file `log`. Returns
+ * 0 or a negative errno. */
 int data_server_start(struct data *d, char *const argv[], char *const environment[], const char *log);
 
-/* While this is on, the processes that are started inherit protection from the OOM killer, if haven has the privilege. */
+/* Sets whether processes that are started from now on inherit protection from the OOM killer. Has no effect
+ * if haven lacks the privilege. */
 void data_oom_protect(bool on);
 
-/* What people read in the status; stays until it is replaced. Foreign text in it is made safe. */
+/* Sets the status text that operators see, which stays until it is replaced. The text is sanitized, so it may
+ * include untrusted input. */
 void data_text(struct data *d, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* Reports a warning in this turn; "" reports none. Foreign text in it is made safe. */
+/* Reports a warning for the current iteration; "" means no warning. The text is sanitized. */
 void data_warn(struct data *d, enum data_warning kind, const char *text);
-/* What has happened once, for the log of events. */
+/* Logs a one-time event and sends it to haven-core for the event log. */
 void data_event(struct data *d, const char *format, ...) __attribute__((format(printf, 2, 3)));
 static inline bool data_is_asynchronous(const struct data *d)
 {
         return d->want.asynchronous >> d->settings.self & 1;
 }
-/* CLOCK_BOOTTIME. */
+/* Returns CLOCK_BOOTTIME in milliseconds. */
 uint64_t data_now_ms(void);
 
-/* The engines: each in haven-data-NAME.so beside the program, so that its client library is loaded only when
- * it is used, under the symbol data_engine. */
+/* The symbol that each engine exports. An engine is a module, haven-data-NAME.so, in the directory of the
+ * executable, so that its client library is loaded only when it is needed. */
 extern const struct data_engine data_engine;

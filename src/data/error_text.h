@@ -1,4 +1,4 @@
-/* error_text.h - system errors in messages about files and programs. */
+/* Formats system errors for haven-data's messages about files and programs. */
 #pragma once
 
 #include "base/text.h"
@@ -6,7 +6,8 @@
 #include <errno.h>
 #include <string.h>
 
-/* Like strerror(), followed by what the administrator can do about the error. The result is valid until the next call. */
+/* Returns the text of strerror(), followed by advice for the administrator if there is any. The result is
+ * valid until the next call. */
 static inline const char *data_error_text(int error)
 {
         static char text[160];

@@ -1,3 +1,4 @@
+/* Probes the database server and its disks from a child process of haven-data, in order to detect a hang. */
 #include "data/hang.h"
 
 #include "base/file.h"
@@ -15,29 +16,28 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define PROBE_MS   5000 /* between probes of a server that answers the looks */
-#define RETRY_US   100000
-#define STALLED_MS 1000
-#define TURN_MOST_MS                                                                                         \
-        3000             /* of a longer interval, the rest does not count: the machine may have been paused */
-#define RECOVERY_MS 3000 /* after a stall, replicas need this long to be heard again */
-#define EXIT_MS     200
-#define BLOCK       4096
+#define PROBE_MS     5000 /* Interval between probes while the server responds to look(). */
+#define RETRY_US     100000
+#define STALLED_MS   1000
+#define TURN_MOST_MS 3000 /* Longer gaps are capped, because the machine may have been paused. */
+#define RECOVERY_MS  3000 /* Time that replicas get to respond again after a stall. */
+#define EXIT_MS      200
+#define BLOCK        4096
 
 static struct {
         pid_t server;
         int pidfd;
-        pid_t probe;          /* 0: none runs */
-        uint64_t probed;      /* when the last one began */
-        uint64_t counted;     /* the last turn */
-        uint64_t answers;     /* by the last look that the server answered */
-        uint64_t expected;    /* the replicas that answered before the last stall, */
-        uint64_t recovered;   /* and when they should be back */
-        bool described;       /* the status text describes a stall, */
-        char text[DATA_TEXT]; /* and has replaced this one */
+        pid_t probe;          /* Probe process; 0 if none is running. */
+        uint64_t probed;      /* Start time of the last probe. */
+        uint64_t counted;     /* Time of the last loop iteration. */
+        uint64_t answers;     /* is.answers from the last look to which the server responded. */
+        uint64_t expected;    /* Replicas that responded before the last stall. */
+        uint64_t recovered;   /* Time by which the `expected` replicas should respond again. */
+        bool described;       /* The status text currently describes a stall. */
+        char text[DATA_TEXT]; /* The status text that the description of the stall replaced. */
 } state = {.pidfd = -1};
 
-/* Bypasses the page cache, which hides a disk that hangs. */
+/* Reads one block of a file in `directory`. Bypasses the page cache, which would hide a hung disk. */
 static void read_from_disk(const char *directory)
 {
         static _Alignas(BLOCK) char block[BLOCK];
@@ -57,9 +57,10 @@ static void read_from_disk(const char *directory)
         closedir(dir);
 }
 
-/* The file has no name, so no backup sees it and no crash leaves it behind. It is not synced, because that would wait for the writes
- * of a busy server. An error, such as a full disk, is an answer. A frozen file system blocks the creation of the file, even if the
- * file system does not support these flags. */
+/* Writes one block to a temporary file. The file has no name, so no backup sees it and no crash leaves it
+ * behind. It is not synced, because that would wait for the writes of a busy server. An error, such as a full
+ * disk, counts as a response. A frozen file system blocks the creation of the file, even if the file system
+ * does not support these flags. */
 static void write_to_disk(const char *directory)
 {
         static _Alignas(BLOCK) const char block[BLOCK] = {0};
@@ -92,7 +93,8 @@ static _Noreturn void run_probe(struct data *d, pid_t parent)
         _exit(EXIT_SUCCESS);
 }
 
-/* Nothing that was observed of one server process applies to the next. */
+/* Resets the state when the server's process ID changes, because observations of one process do not apply to
+ * the next. */
 static void follow_server(struct data *d, uint64_t now)
 {
         if (d->seen.pid == state.server)
@@ -124,7 +126,8 @@ static void keep_probing(struct data *d, uint64_t now)
         state.probed = now;
 }
 
-/* Only the primary can say whether a replica responds, so its silence is no evidence against the replica. */
+/* Returns true if is.answers is unreliable. Only the primary can report whether a replica responds, so an
+ * unresponsive primary is no evidence that a replica has failed. */
 static bool are_answers_unknown(const struct data *d, uint64_t now)
 {
         if (d->seen.silent) {
@@ -165,7 +168,8 @@ void data_hang_describe(struct data *d)
                   (unsigned long long)(d->stalled_ms + STALLED_MS) / 1000);
 }
 
-/* PostgreSQL's children have sessions of their own, and a hung one does not notice that its parent has ended. */
+/* Kills the children of the server. PostgreSQL's children run in their own sessions, and a hung child does
+ * not notice that its parent has exited. */
 static void kill_children(pid_t parent)
 {
         static char children[1 << 17];
@@ -190,7 +194,8 @@ void data_hang_prepare(struct data *d)
                 text_copy(d->is.text, sizeof(d->is.text), state.text);
         if (epoch_none(d->want.hung) || !epoch_equal(d->is.epoch, d->want.hung) || state.pidfd == -1)
                 return;
-        /* Stopped first, so that it neither starts new children nor frees the process IDs of the old ones. */
+        /* Stop the server first, so that it neither starts new children nor frees the process IDs of the old
+         * ones. */
         if (syscall(SYS_pidfd_send_signal, state.pidfd, SIGSTOP, NULL, 0) == -1)
                 return;
         kill_children(state.server);

@@ -1,15 +1,19 @@
-/* hang.h - tells a server that hangs from one that is busy, and kills a hung primary when the core asks for it.
+/* Distinguishes a hung server from a busy one, and kills a hung primary when haven-core requests it. Part of
+ * haven-data.
  *
- * An engine's look gives up after DATA_PATIENCE_MS, which a busy server can exceed every time. A separate probe
- * therefore connects like a new client, reads from and writes to the data's disks, and waits for as long as that takes. Any
- * answer ends the probe, including an error. The core decides what a probe that does not end means (resource/copy_hang.h). */
+ * An engine's look() times out after DATA_PATIENCE_MS, which a busy server can exceed every time. A separate
+ * probe process therefore connects like a new client, reads from and writes to the disks that hold the data,
+ * and waits without a time limit. Any response ends the probe, including an error. haven-core decides what to
+ * do about a probe that does not finish (resource/copy_hang.h). */
 #pragma once
 
 #include "data/engine.h"
 
-/* After the look. Sets is.stalled, is.answers_unknown, silent_ms and stalled_ms. */
+/* Runs the probe, and sets is.stalled, is.answers_unknown, silent_ms and stalled_ms. Call this after the
+ * engine's look(). */
 void data_hang_look(struct data *d);
-/* After the step: replaces the status text while the server is stalled. */
+/* Replaces the status text while the server is stalled. Call this after the engine's step. */
 void data_hang_describe(struct data *d);
-/* Before the look: restores that text. Kills the server and its children if it still leads in the epoch want.hung. */
+/* Restores the status text that data_hang_describe() replaced. Kills the server and its children if the
+ * server is still the primary in the epoch want.hung. Call this before the engine's look(). */
 void data_hang_prepare(struct data *d);

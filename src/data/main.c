@@ -1,4 +1,5 @@
-/* main.c - haven-data: keeps one database server for one copy resource (talk.h, engine.h). */
+/* Startup and main loop of haven-data. haven-core starts one such process for each replicated database on the
+ * node. talk.h describes the protocol, and engine.h the interface to the database engines. */
 #include "base/log.h"
 #include "base/privilege.h"
 #include "base/text.h"
@@ -28,9 +29,9 @@
 static struct data data = {
         .want.owner = DATA_NOBODY, .talk = TALK, .gone = -1, .job.output = -1, .side.output = -1};
 
-static bool checking; /* for `haven check` */
+static bool checking; /* Running on behalf of `haven check`. */
 
-/* The core reads why; the log has it, too. */
+/* Reports a fatal error to haven-core and to the log, and exits. */
 static _Noreturn void fail(const char *why)
 {
         char text[DATA_TALK_MAX];
@@ -49,7 +50,8 @@ static _Noreturn void fail(const char *why)
         exit(EXIT_FAILURE);
 }
 
-/* False: there is none. Ends the program when the core is gone. */
+/* Receives one message from haven-core. Returns false if none is pending. Exits if haven-core has closed the
+ * socket. */
 static bool hear(struct data_read *read, enum data_message *ret_message, int flags)
 {
         static char text[DATA_TALK_MAX + 1];
@@ -73,7 +75,7 @@ static bool hear(struct data_read *read, enum data_message *ret_message, int fla
         return true;
 }
 
-/* First in the machine's own file, which no directory service can keep waiting. */
+/* Looks up a user. /etc/passwd is searched first, because a directory service such as LDAP could block. */
 static const struct passwd *find_user(const char *name)
 {
         FILE *file = fopen("/etc/passwd", "re");
@@ -86,7 +88,8 @@ static const struct passwd *find_user(const char *name)
         return entry != NULL ? entry : getpwnam(name);
 }
 
-/* The memory's directory is the user's alone, in one that lets others through: havend's own does not. */
+/* Creates the directory of the state file, accessible only to the database user. Its parent must be
+ * searchable by other users, which havend's own state directory is not. */
 static void make_place(uid_t uid, gid_t gid)
 {
         char path[DATA_PATH], above[DATA_PATH], why[DATA_TEXT];
@@ -102,7 +105,7 @@ static void make_place(uid_t uid, gid_t gid)
 
                 text_format(why, sizeof(why), "cannot change the owner of %s to the database user: %s", path,
                             privilege_explain(CAP_CHOWN, -errno, cause));
-                rmdir(path); /* the next attempt changes the owner only of a directory that it creates */
+                rmdir(path); /* The next attempt changes the owner only if it creates the directory. */
                 fail(why);
         }
         if (access(path, F_OK) == -1) {
@@ -111,7 +114,8 @@ static void make_place(uid_t uid, gid_t gid)
         }
 }
 
-/* `engine` is the kernel's own, and takes its rights, for "drbd" alone. */
+/* Switches to the user `name`. Only the "drbd" engine may run as root, because it controls a kernel
+ * module. */
 static void become_user(const char *name, const char *engine)
 {
         char why[DATA_TEXT];
@@ -144,7 +148,7 @@ static void become_user(const char *name, const char *engine)
         }
 }
 
-/* Beside this program. */
+/* Loads the engine's module from the directory of this executable. */
 static void load_engine(const char *name)
 {
         char path[DATA_PATH + 64], why[DATA_TEXT];
@@ -195,14 +199,15 @@ static void begin(const char *engine)
                                 : data_error_text(-r));
                 fail(why);
         }
-        /* one of an earlier release does not say where the data lies */
+        /* Rewrite the state file, because files from earlier releases do not record the data directory. */
         if (data_memory_knows(&data.memory))
                 (void)data_memory_save(&data.settings, &data.memory);
         if (data.engine->begin(&data) != 0)
                 fail(data.is.text);
 }
 
-/* Only the newest word counts. */
+/* Receives all pending messages; only the latest desired state is kept. Returns true if a desired state or a
+ * call arrived. */
 static bool take_orders(void)
 {
         static struct data_read read;
@@ -249,7 +254,8 @@ static _Noreturn void run(int signals)
                 poll(fds, COUNT(fds), next > now ? (int)(next - now) : 0);
                 bool ended = false;
                 while (read(signals, &info, sizeof(info)) > 0)
-                        ended |= data_run_reap(&data); /* not for what an engine has waited for itself */
+                        /* Ignores children that the engine has reaped itself. */
+                        ended |= data_run_reap(&data);
                 data_job_hear(&data);
                 ended |= fds[3].revents != 0;
                 if (take_orders() || ended || data_now_ms() >= next)
@@ -257,7 +263,7 @@ static _Noreturn void run(int signals)
         }
 }
 
-/* `haven-data ENGINE check`, with the settings on standard input. */
+/* Implements `haven-data ENGINE check`, which reads the settings from standard input. */
 static int check(const char *engine)
 {
         static char text[DATA_TALK_MAX];

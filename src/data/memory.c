@@ -1,3 +1,4 @@
+/* Reads and writes haven-data's state file and the marker in the data directory. Both are JSON files. */
 #include "data/memory.h"
 
 #include "base/file.h"
@@ -51,7 +52,7 @@ static bool get_epoch(const json_t *json, const char *key, struct epoch *ret_epo
         return text != NULL && data_epoch_parse(text, ret_epoch) == 0;
 }
 
-/* 0 and NULL for a file that is not there. */
+/* Parses a JSON file. Returns 0 or a negative errno. A missing file yields 0 and NULL. */
 static int load(const char *path, json_t **ret_json)
 {
         char text[FILE_MAX];
@@ -100,7 +101,8 @@ int data_memory_load(const struct data_settings *s, struct data_memory *ret_memo
         return r;
 }
 
-/* The directory `called`, GROUP.NAME, is the database user's: whatever lies there keeps nobody waiting. */
+/* Returns true if the subdirectory `called` (GROUP.NAME) has the state file for s->data. The database user
+ * owns that directory, so only a regular file is opened; a FIFO would block the caller. */
 static bool is_memory_of(const struct data_settings *s, const char *directory, const char *called,
                          char name[static DATA_NAME])
 {
@@ -160,7 +162,8 @@ static void mark_path(const struct data_settings *s, char path[static DATA_PATH 
         text_format(path, DATA_PATH + 16, "%s/%s", s->data, DATA_MARK_FILE);
 }
 
-/* In the order in which sets follow one another. */
+/* Returns true if the synchronous set identified by `a` and `a_serial` precedes the one identified by `b` and
+ * `b_serial`. */
 static bool older(struct epoch a, uint32_t a_serial, struct epoch b, uint32_t b_serial)
 {
         int order = epoch_compare(a, b);
@@ -183,12 +186,14 @@ enum data_copy data_mark_judge(const struct data_settings *s, const struct data_
         bool good = is_ours(s, json) && get_epoch(json, "epoch", &epoch) && !epoch_none(epoch) &&
                     !older(epoch, serial, m->epoch, m->serial) && !m->unproven;
         json_decref(json);
-        if (good && !data_memory_knows(m)) /* it may be a backup: nobody here remembers the newest mark */
+        /* The data may be a backup, because this node has no record of the newest marker. */
+        if (good && !data_memory_knows(m))
                 return DATA_COPY_FOUND;
         return good ? DATA_COPY_MARKED : DATA_COPY_STALE;
 }
 
-/* The mark is written first: one that is newer than the memory counts. */
+/* Writes the marker. This is done before the state file is updated, because a marker that is newer than the
+ * state file is valid. */
 static int write_mark(const struct data_settings *s, struct epoch epoch, uint32_t serial)
 {
         char path[DATA_PATH + 16];
@@ -213,7 +218,7 @@ int data_mark_write(const struct data_settings *s, struct data_memory *m, const 
         return data_memory_save(s, m);
 }
 
-/* The memory alone decides: the mark may be replaced together with the data. */
+/* Only the state file is changed, because the marker may be replaced together with the data. */
 int data_mark_void(const struct data_settings *s, struct data_memory *m)
 {
         m->unproven = true;

@@ -1,40 +1,50 @@
-/* memory.h - what a node remembers of its copy, and the mark that lies beside the data (K5, K7).
+/* The two files with which haven-data detects restored or replaced data and ended epochs (K5, K7): the state
+ * file ("memory") and the marker ("mark").
  *
- * The mark says in which set this node last saw itself. It goes where the data goes: into a backup, onto
- * another machine. The memory lies outside the data and stays. Data is current only if both agree. */
+ * The marker names the last synchronous set that included this node. It is stored with the data, and so goes
+ * with it into a backup or onto another machine. The state file is outside the data and stays on the node.
+ * The data is up to date only if both agree. */
 #pragma once
 
 #include "data/talk.h"
 
-#define DATA_MARK_FILE "haven.mark" /* in the data directory */
+#define DATA_MARK_FILE "haven.mark" /* Name of the marker in the data directory. */
 #define DATA_NOTE      256
 
 struct data_memory {
-        struct epoch epoch; /* of the newest set in which this node saw itself, with `serial` */
+        /* Together with `serial`, identifies the last synchronous set that included this node. */
+        struct epoch epoch;
         uint32_t serial;
-        bool unproven;                /* the data counts for no set that this node has not come into anew */
-        bool seen_out;                /* since it was made, the core has said that it may not bear a mark */
-        char followed[DATA_DOCUMENT]; /* the newest document by which the server followed somebody */
-        struct epoch led;             /* the newest epoch in which the server led or tried to */
-        bool left;                    /* and does no more */
-        char note[DATA_NOTE];         /* the engine's own */
+        bool unproven; /* The data is invalid until this node joins a synchronous set again. */
+        /* Since the data was created or invalidated, haven-core has denied it the marker (want.mark was
+         * false). */
+        bool seen_out;
+        /* Latest version of the replicated state that gave this server a primary to replicate from. */
+        char followed[DATA_DOCUMENT];
+        struct epoch led;     /* Latest epoch in which the server was, or tried to become, the primary. */
+        bool left;            /* The epoch `led` has ended. */
+        char note[DATA_NOTE]; /* Private state of the engine. */
 };
 
-/* A file that is not there: nothing is remembered, 0. One that cannot be read: a negative errno; -EBADMSG for
- * one that is damaged, or of another cluster, group, resource or node. */
+/* Reads the state file. A missing file yields an empty state. Returns 0 or a negative errno; -EBADMSG means
+ * that the file is damaged or belongs to another cluster, group, resource or node. */
 int data_memory_load(const struct data_settings *s, struct data_memory *ret_memory);
-/* The name by which this node remembers the data of that group at s->data, whatever s->resource says, with a memory
- * below `directory` as the one of `s` is; "": there is none. Does not look at the data, whose disk may hang. */
+/* Finds the resource name under which this node has recorded the data at s->data for s->group, ignoring
+ * s->resource. Searches the state files DIRECTORY/GROUP.NAME/memory, and returns "" in `ret_name` if none
+ * matches. Does not access the data, whose disk may hang. */
 void data_memory_find(const struct data_settings *s, const char *directory, char ret_name[static DATA_NAME]);
-/* On disk when it returns 0. */
+/* Writes the state file. Returns 0 once the file is on disk, or a negative errno. */
 int data_memory_save(const struct data_settings *s, const struct data_memory *m);
 
-/* Whether there has ever been data here that counted, or was copied to count. */
+/* Returns true if this node has ever had the group's data, or has begun to copy it. */
 bool data_memory_knows(const struct data_memory *m);
 
-/* What mark and memory say of data that is there: FOUND, MARKED or STALE. A mark that nobody remembers, as
- * after `haven init`, proves nothing: FOUND. */
+/* Classifies existing data as DATA_COPY_FOUND, DATA_COPY_MARKED or DATA_COPY_STALE, by comparing its marker
+ * with the state file. A marker without a record in the state file, as after `haven init`, proves nothing and
+ * yields DATA_COPY_FOUND. */
 enum data_copy data_mark_judge(const struct data_settings *s, const struct data_memory *m);
-/* Both for the committed set in `want`, or for none (the data is unproven). 0 or a negative errno. */
+/* Records the committed synchronous set of `want` in the marker and in the state file. Returns 0 or a
+ * negative errno. */
 int data_mark_write(const struct data_settings *s, struct data_memory *m, const struct data_want *want);
+/* Records in the state file that the data is invalid (`unproven`). Returns 0 or a negative errno. */
 int data_mark_void(const struct data_settings *s, struct data_memory *m);

@@ -1,7 +1,8 @@
-/* operation.c - runs one operation of `haven database` at a time, and reports its state (call.h).
+/* Runs one operation of `haven database` at a time in haven-data, and reports its state to haven-core
+ * (call.h).
  *
- * An operation is not stored. If haven-data exits, the command reports that, and the next haven-data returns the server to its
- * usual role. */
+ * Operations are not stored on disk. If haven-data exits, the command reports that, and the next haven-data
+ * process returns the server to its usual role. */
 #include "data/operation.h"
 
 #include "base/text.h"
@@ -10,19 +11,22 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#define FAILURES_MAX 3 /* failed steps that end an operation; single ones are common while a server starts */
-#define PAUSE_MS     60000 /* for the transaction that is being applied */
-#define STABLE_MS    1000  /* a removal from the synchronous set may still be under way */
+/* Failed steps that end an operation. Single failures are common while a server starts. */
+#define FAILURES_MAX 3
+#define PAUSE_MS     60000 /* Time limit for pausing; the current transaction must be applied first. */
+/* Delay before reporting `ready`; a removal from the synchronous set may be in progress. */
+#define STABLE_MS 1000
 
-static struct data_call waiting; /* id 0: none */
+static struct data_call waiting; /* The call that has not been handled yet; none if its ID is 0. */
 static struct data_report report;
 
 static struct {
         struct data_call call;
         uint64_t began;
-        struct epoch epoch; /* of the primary */
-        uint8_t primary;    /* in a switchover, it changes later than the epoch */
-        bool acted;         /* the server has stopped, or the data is in place: the usual steps do the rest */
+        struct epoch epoch; /* Epoch of the primary when the operation began. */
+        /* Also recorded because, in a switchover, the primary changes later than the epoch. */
+        uint8_t primary;
+        bool acted; /* The server has stopped, or the data is in place; the usual steps do the rest. */
         unsigned failures;
 } current;
 
@@ -31,7 +35,7 @@ static bool is_running(enum data_operation operation)
         return report.state == DATA_STATE_RUNNING && report.operation == operation;
 }
 
-/* Such an operation takes steps of its own, until it has `acted`. */
+/* Returns true if the running operation takes its own steps, which it does until `acted` is set. */
 static bool is_changing_server(void)
 {
         return is_running(DATA_OP_RESTART) || is_running(DATA_OP_REBUILD) || is_running(DATA_OP_ADOPT);
@@ -56,7 +60,7 @@ static bool is_ready(const struct data *d, enum data_replay replay)
 
         if (!data_has_primary(d))
                 return false;
-        if (current.call.delayed) /* PostgreSQL connects only after it has replayed its own WAL */
+        if (current.call.delayed) /* PostgreSQL connects only after it has replayed its own WAL. */
                 return d->is.role == DATA_ROLE_FOLLOWER && replay != DATA_REPLAY_UNKNOWN;
         if (replay != DATA_REPLAY_RUNS)
                 return false;
@@ -73,7 +77,7 @@ static void update_ready(const struct data *d, enum data_replay replay)
         report.ready = ready && data_now_ms() >= since + STABLE_MS;
 }
 
-/* NULL: nothing that is common to all engines speaks against the operation. */
+/* Returns the engine-independent reason to refuse the call, or NULL if there is none. */
 static const char *obstacle(const struct data *d, const struct data_call *call, enum data_replay replay)
 {
         const struct data_want *w = &d->want;
@@ -106,7 +110,7 @@ static const char *obstacle(const struct data *d, const struct data_call *call, 
         return NULL;
 }
 
-/* False: data_text() says why. */
+/* Starts the operation. Returns false and sets the status text if the call is refused. */
 static bool begin(struct data *d, const struct data_call *call, enum data_replay replay)
 {
         const struct data_operations *engine = d->engine->operations;
@@ -177,7 +181,7 @@ static void continue_pause(struct data *d, enum data_replay replay)
 
 static enum data_step step_to_adopt(struct data *d)
 {
-        if (current.acted) { /* the cluster can choose the data once the core has heard of it */
+        if (current.acted) { /* The cluster can choose the data once it has been reported to haven-core. */
                 finish_if(d->is.data >= DATA_COPY_FOUND && d->was.data == d->is.data);
                 return DATA_AGAIN;
         }
@@ -204,7 +208,8 @@ static void abandon(struct data *d, const char *why)
                 fail(why, current.failures >= FAILURES_MAX ? "; haven keeps retrying" : "");
 }
 
-/* NULL: the cluster still wants what it wanted when the operation began. */
+/* Returns the reason to cancel the operation because the desired state has changed, or NULL if there is
+ * none. */
 static const char *interruption(const struct data *d)
 {
         if (is_running(DATA_OP_ADOPT))
@@ -220,7 +225,7 @@ static const char *interruption(const struct data *d)
         return NULL;
 }
 
-/* The step of a restart or a rebuild. DATA_DONE: the usual step comes next. */
+/* Takes one step of a restart or a rebuild. DATA_DONE means that the usual step should run next. */
 static enum data_step step_on_replica(struct data *d)
 {
         const struct data_operations *engine = d->engine->operations;
@@ -238,7 +243,8 @@ static enum data_step step_on_replica(struct data *d)
         return step == DATA_FAILED ? step : DATA_AGAIN;
 }
 
-/* A message from the core interrupts a long query, which is no failure of the operation. */
+/* Returns true if a message from haven-core is pending. Such a message interrupts a long query, which does
+ * not count as a failure of the operation. */
 static bool was_interrupted(const struct data *d)
 {
         return poll(&(struct pollfd){.fd = d->talk, .events = POLLIN}, 1, 0) > 0;

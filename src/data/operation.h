@@ -1,4 +1,5 @@
-/* operation.h - the routine operations of `haven database` on this node's server, and what they need from an engine. */
+/* The maintenance operations of `haven database` (pause, restart, rebuild and so on), which haven-data runs
+ * on the local server, and the functions that an engine provides for them. */
 #pragma once
 
 #include "data/call.h"
@@ -7,52 +8,59 @@
 #define DATA_RESYNCHRONIZING                                                                                 \
         "this replica is being resynchronized with the primary; wait until that has finished"
 
+/* The replication state of the local server. */
 enum data_replay {
-        DATA_REPLAY_UNKNOWN, /* the server does not answer */
-        DATA_REPLAY_RUNS,    /* it receives changes from d->want.owner, and applies them */
-        DATA_REPLAY_LOCAL,   /* it is delayed, and applies its own log before it connects to the primary */
-        DATA_REPLAY_PAUSED,  /* it applies nothing, although no error has occurred */
-        DATA_REPLAY_CUT_OFF, /* it is paused, and cannot reconnect to the primary until it resumes */
-        DATA_REPLAY_STOPPED, /* it neither receives nor applies, although no error has occurred */
-        DATA_REPLAY_OTHER,   /* it is down, is the primary, is connecting, or needs a repair */
+        DATA_REPLAY_UNKNOWN, /* The server does not respond. */
+        DATA_REPLAY_RUNS,    /* The replica receives changes from d->want.owner and applies them. */
+        DATA_REPLAY_LOCAL,   /* A delayed replica applies its own log before it connects to the primary. */
+        DATA_REPLAY_PAUSED,  /* The replica applies nothing, although no error has occurred. */
+        DATA_REPLAY_CUT_OFF, /* The replica is paused, and cannot reconnect until it resumes. */
+        DATA_REPLAY_STOPPED, /* The replica neither receives nor applies, although no error has occurred. */
+        DATA_REPLAY_OTHER,   /* The server is down, is the primary, is connecting, or needs a repair. */
 };
 
-/* All functions rely on the engine's look in the same turn. Those that fail or refuse say why with data_text(). */
+/* The functions of an engine that implement the operations. All rely on the engine's look() in the same loop
+ * iteration. A function that fails or refuses sets the status text with data_text(). */
 struct data_operations {
-        pid_t (*server)(struct data *d); /* 0: none runs */
+        pid_t (*server)(struct data *d); /* Returns the server's process ID, or 0 if it is not running. */
         enum data_replay (*replay)(struct data *d);
-        /* Each is repeated until `replay` shows its effect. DATA_FAILED is final. */
+        /* Pause and resume replay. Each is called repeatedly until replay() shows its effect. DATA_FAILED
+         * ends the operation. */
         enum data_step (*pause)(struct data *d);
         void (*resume)(struct data *d);
-        /* Whether the server would start with its present configuration files. */
+        /* Returns true if the server would start with its current configuration files. */
         bool (*check)(struct data *d, bool *ret_lowers_limits);
-        /* Makes `follow` replace the data with a new copy. Without `accept_loss`, the old data is deleted only if the primary
-         * is known to have all of it. */
+        /* Makes the engine's follow() replace the data with a new copy. Without `accept_loss`, the old data
+         * is deleted only if the primary is known to have all of it. */
         bool (*rebuild_begin)(struct data *d, bool accept_loss);
-        /* Called in each turn until the copy is in place. `follow` takes its step only after DATA_DONE. */
+        /* Called in each iteration until the copy is in place. follow() is called only if this returns
+         * DATA_DONE. */
         enum data_step (*rebuild_prepare)(struct data *d);
         bool (*rebuild_is_done)(struct data *d);
-        /* Returns to the old data if it is intact, and returns whether it did. */
+        /* Goes back to the old data if it is still intact, and returns true in that case. */
         bool (*rebuild_cancel)(struct data *d);
-        /* One step that prepares restored data to become the primary's. No server runs. DATA_FAILED is final. */
+        /* Takes one step toward preparing restored data to become the primary's. The server is stopped.
+         * DATA_FAILED ends the operation. */
         enum data_step (*adopt)(struct data *d);
 };
 
-/* The call is handled in the next turn. */
+/* Stores a call from haven-core, which is handled in the next loop iteration. */
 void data_operation_call(const struct data_call *call);
-/* After the look of each turn. Takes the step of a running operation, or else `usual_step`. */
+/* Takes one step of the running operation, or else calls `usual_step`. Called in each loop iteration, after
+ * the look. */
 enum data_step data_operation_turn(struct data *d, enum data_step (*usual_step)(struct data *d));
 
-/* pause.c */
-/* Whether replication was paused or stopped deliberately, so that the engine must not restart it in this turn. */
+/* Paused replicas (pause.c). */
+/* Returns true if replication was paused or stopped deliberately, so that the engine must not restart it in
+ * this iteration. */
 bool data_pause_holds(void);
-/* The remaining functions are for operation.c. This one notices the beginning and the end of a pause. */
+/* Detects the beginning and the end of a pause. This and the following functions are only for operation.c. */
 void data_pause_look(struct data *d, enum data_replay replay);
 void data_pause_after_step(struct data *d, enum data_step step);
 bool data_pause_is_active(void);
-/* Records that the present pause was requested, and its limit (0: none). */
+/* Records that an operator requested the current pause, and its time limit; 0 means unlimited. */
 void data_pause_confirm(struct data *d, uint32_t seconds);
-/* False, with data_text(): a requested pause has ended already. */
+/* Ends the pause. Returns false and sets the status text if a requested pause had already ended early. */
 bool data_pause_end(struct data *d);
 
 static inline bool data_replay_applies(enum data_replay replay)
@@ -60,7 +68,7 @@ static inline bool data_replay_applies(enum data_replay replay)
         return replay == DATA_REPLAY_RUNS || replay == DATA_REPLAY_LOCAL;
 }
 
-/* Whether another node is the primary, and this node is to replicate from it. */
+/* Returns true if another node is the primary and this node is to replicate from it. */
 static inline bool data_has_primary(const struct data *d)
 {
         return d->want.goal == DATA_FOLLOW && d->want.owner != DATA_NOBODY &&

@@ -1,8 +1,10 @@
-/* pause.c - a replica that does not apply changes, because of `haven database pause` or of an administrator's SQL statement.
+/* Tracks in haven-data a replica whose replay is paused, either by `haven database pause` or by an
+ * administrator's SQL statement.
  *
- * A paused replica still receives and acknowledges every write, so it stays synchronous. A pause belongs to one epoch of the
- * primary. It ends before this node is promoted or replicates from another node, so it never prevents a failover. The server
- * holds the pause itself; the file "pause" beside the state file only lets the next haven-data continue it. */
+ * A paused replica still receives and acknowledges every write, so it stays synchronous. A pause belongs to
+ * one epoch of the primary. It ends before this node is promoted or replicates from another node, so it never
+ * prevents a failover. The server itself maintains the pause; the file "pause" next to the state file only
+ * lets the next haven-data process keep track of it. */
 #include "data/operation.h"
 
 #include "base/file.h"
@@ -16,19 +18,24 @@
 
 #define REASON 128
 #define CANCEL_MS                                                                                            \
-        3000 /* for the cluster to give the group back to the primary after this node has declined it */
+        3000 /* Time for the cluster to return the group to the primary after this node has declined it. */
 
 static struct {
         bool loaded;
         bool active;
-        bool requested; /* by `haven database pause`; stays set after an early end, until `resume` has reported it */
-        struct epoch epoch;        /* of the primary */
-        long long until;           /* UTC; 0: no limit */
-        char reason[REASON];       /* why it is ending or has ended; "": it lasts */
-        bool holds;                /* in this turn */
-        uint64_t switchover_until; /* a switchover to this node is announced, or is being canceled */
+        /* `haven database pause` requested the pause. Stays set after an early end, until `haven database
+         * resume` has reported that. */
+        bool requested;
+        struct epoch epoch;  /* Epoch of the primary when the pause began. */
+        long long until;     /* End of the pause in Unix time; 0 means unlimited. */
+        char reason[REASON]; /* Why the pause is ending or has ended; "" while it lasts. */
+        bool holds;          /* The pause is in effect in this loop iteration. */
+        /* Until this time, a switchover to this node is announced or is being canceled. */
+        uint64_t switchover_until;
         bool runs,
-                steady; /* replication ran at the last look; and the step after that look changed nothing */
+                /* `runs`: replication was running at the last look. `steady`: in addition, the following step
+                 * changed nothing. */
+                steady;
 } state;
 
 static const char *file_path(const struct data *d, char path[static DATA_PATH + 8])
@@ -84,7 +91,7 @@ static void begin(struct data *d)
         data_event(d, "replay is paused on this replica");
 }
 
-/* NULL: the pause may continue. */
+/* Returns the reason why the pause must end, or NULL if it may continue. */
 static const char *reason_to_end(const struct data *d, enum data_replay replay)
 {
         if (d->want.goal == DATA_DOWN)
@@ -107,7 +114,8 @@ static const char *reason_to_end(const struct data *d, enum data_replay replay)
         return NULL;
 }
 
-/* haven stops replication too, but never in a step that reports DATA_DONE while there is a primary. */
+/* Returns true if an operator has paused or stopped replication. haven stops replication too, but never in a
+ * step that returns DATA_DONE while there is a primary. */
 static bool has_begun(const struct data *d, enum data_replay replay)
 {
         return data_has_primary(d) &&
@@ -145,7 +153,7 @@ void data_pause_after_step(struct data *d, enum data_step step)
         state.steady = state.runs && step == DATA_DONE && data_has_primary(d);
         if (!state.holds)
                 return;
-        if (state.until != 0 && (time_t)state.until == state.until) /* a 32-bit time_t ends in 2038 */
+        if (state.until != 0 && (time_t)state.until == state.until) /* A 32-bit time_t ends in 2038. */
                 strftime(limit, sizeof(limit), " until %Y-%m-%d %H:%M:%S UTC",
                          gmtime_r(&(time_t){(time_t)state.until}, &(struct tm){0}));
         text_format(text, sizeof(text), "replay is paused%s; to continue, run 'haven database resume %s %s'",

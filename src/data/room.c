@@ -1,3 +1,4 @@
+/* Compares the free space on a database's disks with a threshold, with hysteresis. */
 #include "data/room.h"
 
 #include "base/text.h"
@@ -6,7 +7,7 @@
 #include <stdint.h>
 #include <sys/statvfs.h>
 
-/* Less than that, and the next piece of a log does not fit: PostgreSQL's has 16 MiB. */
+/* With less free space than this, the next log segment may not fit; PostgreSQL's segments are 16 MiB. */
 #define LEAST  (24ULL * 1024 * 1024)
 #define PLENTY (64ULL * 1024 * 1024)
 

@@ -1,8 +1,9 @@
-/* room.h - whether a database still has room to write. */
+/* Checks in haven-data whether a database's disks are nearly full. */
 #pragma once
 
 #include <stdbool.h>
 
-/* `data` is its directory; `log`, below it, may lie on another disk (NULL: there is none). `was` is the last
- * answer: one that was full is so until there is plenty again. What cannot be asked is not full. */
+/* Returns true if the file system of the directory `data`, or that of its subdirectory `log`, is nearly full.
+ * `log` may be NULL. `was` is the previous result: a full disk stays full until well above the threshold. A
+ * file system that cannot be queried is not considered full. */
 bool data_room_is_full(const char *data, const char *log, bool was);

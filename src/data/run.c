@@ -1,4 +1,4 @@
-/* run.c - the programs that haven-data starts: one job beside the loop, and the server. */
+/* Starts and reaps the child processes of haven-data: the background jobs and the database server. */
 #include "data/run.h"
 
 #include "base/text.h"
@@ -29,7 +29,8 @@ uint64_t data_now_ms(void)
 static int oom_file = -1;
 static char oom_usual[16];
 
-/* A privileged write also sets the lowest value that the process may choose later without privileges. */
+/* A privileged write to oom_score_adj also sets the lowest value that the process may choose later without
+ * privileges. */
 void data_oom_prepare(void)
 {
         oom_file = open("/proc/self/oom_score_adj", O_RDWR | O_CLOEXEC);
@@ -48,8 +49,8 @@ void data_oom_protect(bool on)
                 (void)!pwrite(oom_file, value, strlen(value), 0);
 }
 
-/* What a server or program of its makers needs of ours, and nothing of havend's: a server that finds
- * NOTIFY_SOCKET speaks to systemd in havend's name. */
+/* Builds a child's environment from `added` and a few basic variables. havend's other variables are omitted;
+ * for example, a server that inherited NOTIFY_SOCKET would notify systemd on behalf of havend. */
 static void make_environment(char *to[ENVIRONMENT_MAX], char *const added[])
 {
         static const char *const kept[] = {
@@ -67,7 +68,7 @@ static void make_environment(char *to[ENVIRONMENT_MAX], char *const added[])
         to[n] = NULL;
 }
 
-/* In the child. `error` tells the parent why the program could not be run. */
+/* Executes the program in the forked child. If exec fails, writes errno to the pipe `error`. */
 static _Noreturn void become(char *const argv[], char *const environment[], int output, int error,
                              bool ends_with_us)
 {
@@ -85,14 +86,16 @@ static _Noreturn void become(char *const argv[], char *const environment[], int 
         dup2(nothing, STDIN_FILENO);
         dup2(output, STDOUT_FILENO);
         dup2(output, STDERR_FILENO);
-        close_range(3, ~0U, CLOSE_RANGE_CLOEXEC); /* client libraries leave connections open for children */
+        /* Client libraries do not set close-on-exec on their connections. */
+        close_range(3, ~0U, CLOSE_RANGE_CLOEXEC);
         execve(argv[0], argv, all);
         int why = errno;
         (void)!write(error, &why, sizeof(why));
         _exit(127);
 }
 
-/* The process number, or a negative errno: exec's included. `output` stays the caller's. */
+/* Starts a program. Returns its process ID, or a negative errno if fork or exec failed. The caller keeps
+ * ownership of `output`. */
 static pid_t start(char *const argv[], char *const environment[], int output, bool ends_with_us)
 {
         int error[2], why = 0;
@@ -172,7 +175,7 @@ void data_job_clear(struct data *d)
                 d->job = (struct data_job){.output = -1};
 }
 
-/* Keeps the end of what it says. */
+/* Reads the job's pending output, and keeps the end of it in job->said. */
 static void job_hear(struct data_job *job)
 {
         char more[512];
@@ -209,7 +212,7 @@ static bool job_reap(struct data_job *job)
         if (job->pid == 0 || waitpid(job->pid, &status, WNOHANG) != job->pid)
                 return false;
         job_hear(job);
-        if (job->output != -1) /* a child of its own has it, too */
+        if (job->output != -1) /* A child of the job still has the pipe open. */
                 close(job->output);
         job->output = -1;
         job->pid = 0;

@@ -1,11 +1,12 @@
-/* run.h - what the loop does for jobs and the server (engine.h). */
+/* The functions with which haven-data's main loop services the jobs and the server process (engine.h). */
 #pragma once
 
 #include "data/engine.h"
 
-/* Makes data_oom_protect() possible. Must be called before root's privileges are dropped. */
+/* Enables data_oom_protect(). Must be called before root privileges are dropped. */
 void data_oom_prepare(void);
-/* Reads what the job says; its output is to be polled. */
+/* Reads the pending output of both jobs without blocking. The caller polls their `output` descriptors. */
 void data_job_hear(struct data *d);
-/* To be called on SIGCHLD, and each turn. Whether one has ended. */
+/* Reaps the jobs and the server, and returns true if any has exited. Must be called on SIGCHLD and in each
+ * loop iteration. */
 bool data_run_reap(struct data *d);

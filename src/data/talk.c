@@ -1,3 +1,4 @@
+/* JSON encoding and decoding of the messages between haven-core and haven-data. Linked into both programs. */
 #include "data/talk.h"
 
 #include "base/text.h"
@@ -29,7 +30,7 @@ const char *data_epoch_format(struct epoch e, char text[static DATA_EPOCH_TEXT])
         return text;
 }
 
-/* Digits alone, up to `stop`. */
+/* Parses a decimal number that must be followed directly by the character `stop`. */
 static bool parse_u32(const char **at, char stop, uint32_t *ret)
 {
         uint64_t value = 0;
@@ -64,7 +65,7 @@ uint8_t data_node_find(const struct data_settings *s, const char *name)
         return DATA_NOBODY;
 }
 
-/* Writing. */
+/* Encoding. */
 
 static size_t write_out(json_t *json, char *text, size_t size)
 {
@@ -235,7 +236,7 @@ size_t data_event_write(const char *event, char *text, size_t size)
         return write_out(json_pack("{s:s}", "event", event), text, size);
 }
 
-/* Reading. Each remembers the first thing that is wrong. */
+/* Decoding. The functions record only the first error, in `why`. */
 
 struct read {
         const json_t *json;
@@ -250,7 +251,7 @@ static void wrong(struct read *r, const char *key, const char *what)
                 text_format(r->why, r->why_size, "'%s' %s", key, what);
 }
 
-/* NULL for what is missing or null. */
+/* Returns the value of `key`, or NULL if the key is missing or null. */
 static const json_t *value(const struct read *r, const char *key)
 {
         const json_t *json = json_object_get(r->json, key);
@@ -318,7 +319,7 @@ static struct epoch read_epoch(struct read *r, const char *key)
         return e;
 }
 
-/* `strict`: each name must be known. */
+/* Converts a list of node names to a bit mask. With `strict`, an unknown name is an error. */
 static uint64_t read_names(struct read *r, const char *key, bool strict)
 {
         const json_t *names = value(r, key), *name;
@@ -476,7 +477,7 @@ static void read_followers(struct read *r, struct data_is *is)
         }
 }
 
-/* For people: cut rather than refused. */
+/* Reads a message for operators. A text that is too long is truncated instead of being rejected. */
 static void read_sentence(const struct read *r, const char *key, char to[static DATA_TEXT])
 {
         const char *text = json_string_value(value(r, key));

@@ -1,34 +1,40 @@
-/* talk.h - what the core and haven-data say to each other, as values and as text.
+/* The protocol between haven-core and haven-data: message structures and their JSON encoding.
  *
- * haven-data keeps one database server for one copy resource (docs/architecture.md). The core starts it as
- * root with `haven-data ENGINE`, a SOCK_SEQPACKET socket as its descriptor 3; each message is one JSON
- * object of at most DATA_TALK_MAX bytes. The core sends its settings first, then what it wants, whole,
- * whenever that changes. haven-data sends what is, whole, when it changes and at least each second, and a
- * sentence for the log when something happened once. Other settings need another haven-data: the server
- * outlives it, and the next one takes it over.
+ * haven-data manages one database server for one replicated resource (docs/architecture.md). haven-core
+ * starts it as root with `haven-data ENGINE`, and passes a SOCK_SEQPACKET socket as descriptor 3. Each
+ * message is one JSON object of at most DATA_TALK_MAX bytes. haven-core sends the settings first, and then
+ * the complete desired state ("want") whenever it changes. haven-data sends the complete observed state
+ * (struct data_is) whenever it changes and at least once per second. It also sends one-time events for the
+ * log. A change of the settings requires a new haven-data process; the server keeps running, and the new
+ * process takes it over.
  *
  *   core        {"settings": {"cluster": "shop", "group": "shop-db", "resource": "main", "self": "alpha",
  *                "data": "/var/lib/postgresql/15/main", "port": 0, "config": "", "programs": "",
- *                "user": "postgres", "memory": "/var/lib/haven/data/shop-db.main/memory", "secret": "...",
- *                "start_timeout": 300, "stop_timeout": 300, "disk": "/dev/vg0/shop", "filesystem": "ext4",
- *                "tls": "prefer"|"require"|"verify", "ca": "", "virtual_ips": ["10.0.0.100"], "sources": ["10.0.0.1"],
- *                "keep": true, "nodes": [{"name": "alpha", "address": "10.0.0.1"}, ...]}}
+ *                "user": "postgres", "memory": "/var/lib/haven/data/shop-db.main/memory",
+ *                "secret": "...", "start_timeout": 300, "stop_timeout": 300, "disk": "/dev/vg0/shop",
+ *                "filesystem": "ext4", "tls": "prefer"|"require"|"verify", "ca": "",
+ *                "virtual_ips": ["10.0.0.100"], "sources": ["10.0.0.1"], "keep": true,
+ *                "nodes": [{"name": "alpha", "address": "10.0.0.1"}, ...]}}
  *   core        {"want": "lead"|"follow"|"down", "epoch": "7.129"|null, "owner": "alpha"|null,
- *                "wait": ["beta"], "may_join": [], "set": ["alpha", "beta"], "serial": 12, "committed": true,
- *                "mark": true, "begin": "kept"|"empty"|"chosen", "alone": false, "lost": false, "order": 31,
- *                "strict": false, "asynchronous": ["gamma"], "delay": 3600,
+ *                "wait": ["beta"], "may_join": [], "set": ["alpha", "beta"], "serial": 12,
+ *                "committed": true, "mark": true, "begin": "kept"|"empty"|"chosen", "alone": false,
+ *                "lost": false, "order": 31, "strict": false, "asynchronous": ["gamma"], "delay": 3600,
  *                "document": "0000000100000000a5", "switchover": "7.130"|null, "hung": "7.128"|null}
  *   haven-data  {"role": "starting"|"follower"|"leader"|"down"|"failed", "epoch": "7.129"|null,
  *                "left": "7.128"|null, "data": "unknown"|"none"|"found"|"marked"|"stale", "full": false,
- *                "lag": 15, "position": 50331976, "text": "...", "order": 31, "waits": ["beta"], "complete": ["beta"],
- *                "answers": ["beta"], "warnings": {"archive": "..."},
+ *                "lag": 15, "position": 50331976, "text": "...", "order": 31, "waits": ["beta"],
+ *                "complete": ["beta"], "answers": ["beta"], "warnings": {"archive": "..."},
  *                "answers_unknown": false, "stalled": false, "behind": false, "caught_up": "7.130"|null,
- *                "copies": [{"name": "beta", "state": "streaming", "behind_bytes": 0, "behind_seconds": 0}]}
+ *                "copies": [{"name": "beta", "state": "streaming", "behind_bytes": 0,
+ *                            "behind_seconds": 0}]}
  *   haven-data  {"event": "..."}
  *
- * Keys that a reader does not know are passed over; what is missing is 0, empty or null, but for what each
- * reader below insists on. In memory nodes are numbers: a place in `node` and a bit of a mask. Each side has
- * its own order, for only names travel; places without a name are left out. */
+ * In this protocol, "lead" and "leader" refer to the database primary, and "follow" and "follower" to a
+ * replica.
+ *
+ * Unknown keys are ignored. A missing key is read as 0, empty or null, unless data_read() requires it. In
+ * memory, a node is an index into data_settings.node, or the corresponding bit of a mask. Messages contain
+ * only node names, so the two sides may number the nodes differently. Entries without a name are not sent. */
 #pragma once
 
 #include "base/ip.h"
@@ -51,9 +57,9 @@
 #define DATA_LAG_UNKNOWN   UINT32_MAX
 
 struct data_node {
-        char name[DATA_NAME]; /* "": this place is free, or not of the group */
+        char name[DATA_NAME]; /* "" if the entry is unused or the node is not in the group. */
         char address[IP_TEXT];
-        uint16_t port; /* of its server; 0: the same as ours */
+        uint16_t port; /* Port of the node's server; 0 means the same as the local port. */
 };
 
 struct data_addresses {
@@ -63,64 +69,75 @@ struct data_addresses {
 
 /* Encryption of replication connections. */
 enum data_tls {
-        DATA_TLS_PREFER,  /* if the primary offers it */
-        DATA_TLS_REQUIRE, /* always */
-        DATA_TLS_VERIFY,  /* always; the certificate must be issued by `ca` for the primary's address */
+        DATA_TLS_PREFER,  /* Encrypt if the primary supports it. */
+        DATA_TLS_REQUIRE, /* Always encrypt. */
+        /* Always encrypt, and require a certificate that `ca` issued for the primary's address. */
+        DATA_TLS_VERIFY,
         DATA_TLS_MODES
 };
 
 struct data_settings {
         char cluster[DATA_NAME], group[DATA_NAME], resource[DATA_NAME];
-        uint8_t self; /* place in `node` */
+        uint8_t self; /* Index of this node in `node`. */
         char data[DATA_PATH];
-        char config[DATA_PATH];   /* "": found by the engine */
-        char programs[DATA_PATH]; /* directory of the server's programs; "": found */
+        char config[DATA_PATH];   /* The server's configuration; "" lets the engine find it. */
+        char programs[DATA_PATH]; /* Directory of the server's programs; "" lets the engine find it. */
         char user[DATA_NAME];
-        char memory[DATA_PATH];     /* a file outside the data; its directory belongs to `user` alone */
-        char secret[DATA_SECRET];   /* password of the replication user: printable, the same on all nodes */
-        char disk[DATA_PATH];       /* of an engine that copies a whole disk, not a directory; "": none */
-        char filesystem[DATA_NAME]; /* what is made on an empty one, such as "xfs"; "": none */
-        bool keep;     /* a snapshot of what only this node has, before the disk is overwritten */
-        uint16_t port; /* 0: what its configuration says */
-        uint32_t start_timeout, stop_timeout; /* seconds; 0: the engine's own */
+        /* State file, outside the data directory. Only `user` can access its directory. */
+        char memory[DATA_PATH];
+        /* Password of the replication user; printable, and the same on all nodes. */
+        char secret[DATA_SECRET];
+        char disk[DATA_PATH]; /* Backing disk, for an engine that replicates a whole disk; otherwise "". */
+        char filesystem[DATA_NAME]; /* File system to create on a blank disk, such as "xfs"; "" for none. */
+        bool keep;     /* Snapshot the data that only this node has before the disk is overwritten. */
+        uint16_t port; /* 0 means the port in the server's configuration. */
+        uint32_t start_timeout, stop_timeout; /* In seconds; 0 selects the engine's default. */
         struct data_node node[DATA_NODES_MAX];
         enum data_tls tls;
         char ca[DATA_PATH];
-        struct data_addresses virtual_ips; /* of the group, and of the groups that read from it */
-        struct data_addresses sources; /* from which the nodes can connect, in addition to those in `node` */
+        struct data_addresses virtual_ips; /* Virtual IPs of the group and of the groups that read from it. */
+        /* Addresses from which the nodes can connect, in addition to those in `node`. */
+        struct data_addresses sources;
 };
 
-/* With what one that is to lead begins; as enum copies_begin of the brain. */
+/* The data with which a new primary starts. Corresponds to enum copies_begin of the cluster state machine. */
 enum data_begin {
-        DATA_KEPT,   /* with data that bears the mark, and with no other */
-        DATA_EMPTY,  /* no node has any: it makes an empty database */
-        DATA_CHOSEN, /* with what there is */
+        DATA_KEPT,   /* Only data that has a valid marker. */
+        DATA_EMPTY,  /* A new, empty database, because no node has data. */
+        DATA_CHOSEN, /* Whatever data this node has. */
         DATA_BEGINS
 };
 
 enum data_goal { DATA_DOWN, DATA_FOLLOW, DATA_LEAD, DATA_GOALS };
 
+/* The desired state, which haven-core sends to haven-data. Sets of nodes are bit masks. */
 struct data_want {
         enum data_goal goal;
         struct epoch epoch;
-        uint8_t owner;         /* DATA_NOBODY: follow nobody */
-        uint64_t wait;         /* whom an engine that leads has to wait for, and nobody else, */
-        uint64_t may_join;     /* but for these of them only once they are near */
-        bool strict;           /* while it waits for nobody, it acknowledges nothing */
-        uint64_t asynchronous; /* nodes that must never acknowledge a commit */
-        uint32_t delay;        /* in seconds, of the replica on this node */
-        uint64_t set;          /* current copies, by the request or document of that serial */
+        uint8_t owner; /* The node to replicate from; DATA_NOBODY for none. */
+        uint64_t wait; /* The exact set of replicas that must confirm each write of the primary. */
+        /* Members of `wait` that the primary waits for only once they have nearly caught up. */
+        uint64_t may_join;
+        bool strict;           /* The primary acknowledges no writes while it has no synchronous replica. */
+        uint64_t asynchronous; /* Nodes that must never acknowledge a commit. */
+        uint32_t delay;        /* Replication delay of the replica on this node, in seconds. */
+        /* The synchronous set, according to the request or replicated state that has the number `serial`. */
+        uint64_t set;
         uint32_t serial;
         bool committed;
-        bool mark; /* the data here, if this node has any by right, may bear the mark of that set (K7) */
+        /* The local data may get the marker of `set`, provided that it is the group's data (K7). */
+        bool mark;
         enum data_begin begin;
-        bool alone;     /* people work on it: what is down stays down, and no data is replaced */
-        bool lost;      /* what uses the data here is being ended, and this node cannot ask any more for fewer
-                           that confirm: what waits for that may fail */
-        uint64_t order; /* the core's number of this message; only grows */
-        char document[DATA_DOCUMENT]; /* the version that it comes of: a later one is greater by strcmp(3) */
-        struct epoch switchover;      /* in which this replica is about to be promoted; none: it is not */
-        struct epoch hung;            /* a server that still leads in this epoch is to be killed */
+        bool alone; /* Maintenance mode: a stopped server stays stopped, and no data is replaced. */
+        /* The local users of the data are being stopped, and this node can no longer ask to shrink the
+         * synchronous set. Writes that are waiting for a replica may be failed. */
+        bool lost;
+        uint64_t order; /* Sequence number of this message; always increases. */
+        /* Version of the replicated state from which this message derives. Later versions compare greater
+         * with strcmp(3). */
+        char document[DATA_DOCUMENT];
+        struct epoch switchover; /* Epoch in which this replica is about to be promoted, if any. */
+        struct epoch hung;       /* Kill the server if it is still the primary in this epoch. */
 };
 
 enum data_role {
@@ -132,13 +149,15 @@ enum data_role {
         DATA_ROLES
 };
 
-/* What lies in the data directory; as enum copy_state of the brain. */
+/* The state of the local data. Corresponds to enum copy_state of the cluster state machine. */
 enum data_copy {
-        DATA_COPY_UNKNOWN, /* not looked yet */
-        DATA_COPY_NONE,    /* nothing, or a server that nobody has put anything into */
-        DATA_COPY_FOUND,   /* data without our mark */
-        DATA_COPY_MARKED,  /* of the set in which this node last saw itself */
-        DATA_COPY_STALE, /* older than this node remembers, somebody else's, or in no set since it was made */
+        DATA_COPY_UNKNOWN, /* Not determined yet. */
+        DATA_COPY_NONE,    /* No data, or a new database that contains no user data. */
+        DATA_COPY_FOUND,   /* Data without haven's marker. */
+        DATA_COPY_MARKED,  /* Data with the marker of the last synchronous set that included this node. */
+        /* Data that is older than the state file records, belongs elsewhere, or has not been in a synchronous
+         * set since it was created. */
+        DATA_COPY_STALE,
         DATA_COPIES
 };
 
@@ -150,50 +169,57 @@ struct data_follower {
         uint32_t behind_seconds;
 };
 
-/* Conditions of a running server that endanger data. The core raises a problem for each. */
+/* Conditions of a running server that endanger data. haven-core raises a problem for each. */
 enum data_warning {
-        DATA_WARN_COMMITS,       /* some commits are acknowledged before they are replicated */
-        DATA_WARN_ARCHIVE,       /* the log is not being archived */
-        DATA_WARN_TABLES,        /* some tables lose rows in a failover */
-        DATA_WARN_FILTER,        /* an option excludes changes from replication */
-        DATA_WARN_INDEXES,       /* indexes may return wrong results */
-        DATA_WARN_EXTERNAL,      /* a replica outside the cluster acknowledges commits */
-        DATA_WARN_CONFIG,        /* a configuration file does not load */
-        DATA_WARN_PROMOTION,     /* with its settings, the server cannot work as the primary */
-        DATA_WARN_DIFFERENT,     /* settings, access rules or extensions differ from the primary's */
-        DATA_WARN_RESTART,       /* changed settings take effect only after a restart */
-        DATA_WARN_PAUSED,        /* the replica does not apply what it receives */
-        DATA_WARN_SLOTS_STALE,   /* a replication slot is unused and retains the log, or is invalid */
-        DATA_WARN_SLOTS_MISSING, /* this replica lacks a replication slot of the primary */
-        DATA_WARN_REFUSED, /* the replication connection is refused for a reason that does not pass by itself */
+        DATA_WARN_COMMITS,       /* Some commits are acknowledged before they are replicated. */
+        DATA_WARN_ARCHIVE,       /* The log is not being archived. */
+        DATA_WARN_TABLES,        /* Some tables lose rows in a failover. */
+        DATA_WARN_FILTER,        /* An option excludes changes from replication. */
+        DATA_WARN_INDEXES,       /* Indexes may return wrong results. */
+        DATA_WARN_EXTERNAL,      /* A replica outside the cluster acknowledges commits. */
+        DATA_WARN_CONFIG,        /* A configuration file does not load. */
+        DATA_WARN_PROMOTION,     /* The server's settings keep it from working as the primary. */
+        DATA_WARN_DIFFERENT,     /* Settings, access rules or extensions differ from the primary's. */
+        DATA_WARN_RESTART,       /* Changed settings take effect only after a restart. */
+        DATA_WARN_PAUSED,        /* The replica does not apply the changes that it receives. */
+        DATA_WARN_SLOTS_STALE,   /* A replication slot is unused and retains the log, or is invalid. */
+        DATA_WARN_SLOTS_MISSING, /* This replica lacks a replication slot of the primary. */
+        DATA_WARN_REFUSED,       /* The replication connection is refused for a permanent reason. */
         DATA_WARNINGS
 };
 
+/* The observed state, which haven-data reports to haven-core. Sets of nodes are bit masks. */
 struct data_is {
         enum data_role role;
-        struct epoch epoch; /* in which it leads; none: it does not */
+        struct epoch epoch; /* Epoch in which the server is the primary, if any. */
         struct epoch
-                left; /* the newest in which it led, or tried to, and does no more: never entered again */
+                /* Latest epoch in which the server stopped being, or failed to become, the primary. It is
+                 * never entered again. */
+                left;
         enum data_copy data;
-        bool full;    /* there is hardly any room left to write: another node is better */
-        uint32_t lag; /* of a follower: by how many ms what is read here may be behind; or DATA_LAG_UNKNOWN */
-        uint64_t position; /* for comparison within one history; 0: not known */
+        bool full;         /* The disk is nearly full, so another node should be preferred. */
+        uint32_t lag;      /* Maximum staleness of reads on a replica in ms, or DATA_LAG_UNKNOWN. */
+        uint64_t position; /* Replication position, comparable only within one history; 0 if unknown. */
         char text[DATA_TEXT];
-        uint64_t order;    /* of what was wanted when the last step before this look was made; 0: none yet */
-        uint64_t waits;    /* without whose confirmation nothing is acknowledged, in force now */
-        uint64_t complete; /* of `waits`: have all that this server had when it began to wait for them */
-        uint64_t answers;  /* follow, and have confirmed something lately */
-        uint64_t told;     /* whom `follower` says something of */
-        bool answers_unknown; /* the server cannot be asked, so `answers` is no evidence against a replica */
-        bool stalled;         /* a probe of the server and its disks has not ended yet (hang.h) */
-        bool behind;          /* a replica that needs more than a moment to apply what it has received */
-        struct epoch caught_up; /* want.switchover, once the replica has been seen not to be behind */
+        uint64_t order; /* want.order at the time of the last step before this look; 0 if there was none. */
+        uint64_t waits; /* Replicas that must currently confirm each write. */
+        /* Members of `waits` that have all data that this server had when it began to wait for them. */
+        uint64_t complete;
+        uint64_t answers; /* Replicas that are replicating and have responded recently. */
+        uint64_t told;    /* Nodes whose entry in `follower` is valid. */
+        /* The server cannot be queried, so `answers` is no evidence that a replica has failed. */
+        bool answers_unknown;
+        bool stalled; /* A probe of the server and its disks has not finished yet (hang.h). */
+        bool behind;  /* The replica needs a significant time to apply what it has received (catch_up.h). */
+        struct epoch caught_up; /* Set to want.switchover once the replica has caught up. */
         struct data_follower follower[DATA_NODES_MAX];
-        char warning[DATA_WARNINGS][DATA_WARNING_TEXT]; /* "": none */
+        /* Message for each warning; "" if it does not apply. */
+        char warning[DATA_WARNINGS][DATA_WARNING_TEXT];
 };
 
-/* Each returns the bytes written to `text`, without an end; 0 when they do not fit. Names are taken from
- * `s`. What is no UTF-8 must have been made safe before (base/text.h). */
+/* Encode a message as JSON. Each function returns the number of bytes written to `text`, which is not
+ * NUL-terminated, or 0 if the message does not fit. Node names are taken from `s`. Strings must be valid
+ * UTF-8, so the caller must sanitize them first (base/text.h). */
 size_t data_settings_write(const struct data_settings *s, char *text, size_t size);
 size_t data_want_write(const struct data_settings *s, const struct data_want *want, char *text, size_t size);
 size_t data_is_write(const struct data_settings *s, const struct data_is *is, char *text, size_t size);
@@ -205,27 +231,28 @@ enum data_message {
         DATA_MESSAGE_WANT,
         DATA_MESSAGE_IS,
         DATA_MESSAGE_EVENT,
-        DATA_MESSAGE_CALL /* call.h; never the result of data_read() */
+        DATA_MESSAGE_CALL /* See call.h; never returned by data_read(). */
 };
 
 struct data_read {
         struct data_settings settings;
         struct data_want want;
         struct data_is is;
-        char event[DATA_TEXT]; /* safe to print, as is.text */
-        char why[128];         /* DATA_MESSAGE_BAD: what is wrong with it */
+        char event[DATA_TEXT]; /* Sanitized for printing, like is.text. */
+        char why[128];         /* Error message for DATA_MESSAGE_BAD. */
 };
 
-/* Reads one message of either side into the member that the result names; others are left alone. Names are
- * looked up in `s`, which may be NULL for settings: a name that is not there makes a want a bad message, for
- * who has to be waited for must be known, and is passed over in what haven-data says. */
+/* Decodes one message from either side into the member of `ret_read` that corresponds to the returned type.
+ * The other members are not changed. Node names are looked up in `s`, which may be NULL when reading the
+ * settings. An unknown node name makes a desired state invalid, because haven-data must know every replica
+ * that it has to wait for. Unknown names in a report from haven-data are ignored. */
 enum data_message data_read(const struct data_settings *s, const char *text, size_t n,
                             struct data_read *ret_read);
 
-/* "7.129", and back: 0 or -EINVAL. */
+/* Convert an epoch to and from text such as "7.129". data_epoch_parse() returns 0 or -EINVAL. */
 #define DATA_EPOCH_TEXT 24
 const char *data_epoch_format(struct epoch e, char text[static DATA_EPOCH_TEXT]);
 int data_epoch_parse(const char *text, struct epoch *ret_epoch);
 
-/* Place of a name; DATA_NOBODY when it is not there. */
+/* Returns the index of the node called `name` in s->node, or DATA_NOBODY if there is no such node. */
 uint8_t data_node_find(const struct data_settings *s, const char *name);

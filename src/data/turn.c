@@ -1,3 +1,5 @@
+/* The body of haven-data's main loop. Enforces the replication rules K5, K7 and K8 for all engines, and
+ * implements the functions with which engines report their status. */
 #include "data/turn.h"
 
 #include "base/log.h"
@@ -16,11 +18,11 @@
 #include <sys/socket.h>
 
 #define LOOK_MS          250
-#define AGAIN_MS         10 /* grows to AGAIN_MOST_MS while the same goes on */
+#define AGAIN_MS         10 /* Delay after DATA_AGAIN; doubles up to AGAIN_MOST_MS while nothing changes. */
 #define AGAIN_MOST_MS    200
 #define FAILED_MS        500
 #define FAILED_MOST      10000
-#define FAILED_LEAD_MOST 2000 /* clients are waiting */
+#define FAILED_LEAD_MOST 2000 /* Maximum retry delay for a primary; short because clients are waiting. */
 #define TELL_MS          1000
 
 static void __attribute__((format(printf, 2, 0)))
@@ -71,8 +73,8 @@ static int save(struct data *d)
 
 int data_lead_begin(struct data *d)
 {
-        /* Marked before the first write: else a disk that is replaced after it would look as if there had
-         * never been any data. */
+        /* Write the marker before the first client write. Otherwise, if the disk were replaced afterwards, it
+         * would look as if there had never been any data. */
         int r = d->want.mark && d->want.committed ? data_mark_write(&d->settings, &d->memory, &d->want) : 0;
 
         if (r != 0) {
@@ -83,7 +85,7 @@ int data_lead_begin(struct data *d)
         d->memory.led = d->want.epoch;
         d->memory.left = false;
         r = save(d);
-        if (r != 0 && d->is.role == DATA_ROLE_LEADER) /* else it would report an epoch that is not on disk */
+        if (r != 0 && d->is.role == DATA_ROLE_LEADER) /* Do not report an epoch that is not on disk. */
                 d->memory = before;
         d->leading = r == 0;
         return r;
@@ -108,11 +110,12 @@ int data_copy_restore(struct data *d)
         return epoch_none(before.epoch) ? 0 : data_mark_write(&d->settings, &d->memory, &before);
 }
 
-/* What the engine cannot say grows with time: who has lost his owner is one second older each second. */
+/* Estimates the lag while the engine cannot measure it. For example, the lag of a replica that has lost its
+ * primary grows by one second each second. */
 static void see_lag(struct data *d)
 {
         static bool known;
-        static int64_t fresh; /* when all that can be read here was the newest; may be before the boot */
+        static int64_t fresh; /* Time at which the local data was last up to date; may be before the boot. */
         int64_t now = (int64_t)data_now_ms();
 
         if (d->is.role != DATA_ROLE_FOLLOWER) {
@@ -127,8 +130,9 @@ static void see_lag(struct data *d)
                 d->is.lag = d->want.delay * 1000;
 }
 
-/* K5. A server that takes writes does so in the epoch that was entered last, unless that was left: then
- * nobody has allowed it. */
+/* Determines the epoch of a primary, and ends the epoch if the server is no longer the primary (K5). A server
+ * that accepts writes belongs to the epoch that was entered last. If that epoch has ended, the server is not
+ * authorized and is reported without an epoch. */
 static void judge_epoch(struct data *d)
 {
         bool entered = !epoch_none(d->memory.led) && !d->memory.left;
@@ -144,13 +148,13 @@ static void judge_epoch(struct data *d)
                 d->is.left = d->memory.led;
 }
 
-/* Whether a group could begin with an empty database if no node had any data. */
+/* Returns true if the group could start with an empty database, provided that no node has data. */
 static bool is_undecided(const struct data *d)
 {
         return d->want.serial == 0 || d->want.begin == DATA_EMPTY;
 }
 
-/* K7. */
+/* Validates the data against its marker and the state file (K7). */
 static void judge_copy(struct data *d)
 {
         d->empty = d->is.data == DATA_COPY_NONE;
@@ -160,8 +164,9 @@ static void judge_copy(struct data *d)
                 d->is.data = DATA_COPY_STALE;
 }
 
-/* Whether the core's word is of this data: it bears the mark already, or the core has heard of what happened
- * to it, or it is what the group is written with. */
+/* Returns true if haven-core's permission to write the marker applies to the current data. This is the case
+ * if the data already has a valid marker, if haven-core has learned that the data was replaced, or if the
+ * server is the authorized primary. */
 static bool belongs(const struct data *d)
 {
         return d->is.data == DATA_COPY_MARKED || d->memory.seen_out ||
@@ -195,7 +200,8 @@ static void keep_mark(struct data *d)
         }
 }
 
-/* Runs as a follower of nobody, so that it is ready at once when it may lead. */
+/* Runs the server read-only without a replication source, so that it can be promoted as soon as that is
+ * allowed. */
 static enum data_step wait_to_lead(struct data *d, const char *why)
 {
         enum data_step step = d->engine->follow(d);
@@ -205,7 +211,8 @@ static enum data_step wait_to_lead(struct data *d, const char *why)
         return step;
 }
 
-/* The epoch is left before it was entered, so that another node gets the next one at once. */
+/* Ends the epoch without having entered it, so that the cluster can assign the next epoch to another node at
+ * once. */
 static enum data_step refuse_to_lead(struct data *d)
 {
         d->memory.led = d->want.epoch;
@@ -223,7 +230,7 @@ static enum data_step step_to_lead(struct data *d)
         enum data_copy data = d->is.data;
 
         if (d->is.role == DATA_ROLE_LEADER && epoch_none(d->is.epoch))
-                return d->engine->follow(d); /* nobody has allowed that */
+                return d->engine->follow(d); /* The server accepts writes without authorization. */
         if (order < 0 || (order == 0 && d->memory.left))
                 return wait_to_lead(
                         d,
@@ -244,8 +251,8 @@ static enum data_step step_to_lead(struct data *d)
         return d->engine->lead(d);
 }
 
-/* Nobody's word of a time that is over takes this node back to a former owner: it would lose what was
- * acknowledged since. */
+/* Takes one step as a replica (K8). Ignores a desired state that is older than the one that named the current
+ * primary, because returning to a former primary would discard acknowledged writes. */
 static enum data_step step_to_follow(struct data *d)
 {
         struct data_memory *m = &d->memory;
@@ -268,7 +275,7 @@ static enum data_step step_to_follow(struct data *d)
                 text_copy(before, sizeof(before), m->followed);
                 text_copy(m->followed, sizeof(m->followed), w->document);
                 int r = save(d);
-                if (r != 0) { /* K8: the next turn must try to save it again */
+                if (r != 0) { /* K8: the next iteration must try to save the version again. */
                         text_copy(m->followed, sizeof(m->followed), before);
                         data_text(d, "cannot write the state file %s: %s", d->settings.memory,
                                   data_error_text(-r));
@@ -295,7 +302,7 @@ static enum data_step take_step(struct data *d)
         case DATA_DOWN: return d->engine->down(d);
         default: break;
         }
-        /* A server from before haven serves on until the group has an owner. */
+        /* A server that was running before haven took control keeps serving until the group has an owner. */
         if (w->owner == DATA_NOBODY && d->is.role == DATA_ROLE_LEADER && epoch_none(d->memory.led) &&
             !data_memory_knows(&d->memory)) {
                 data_text(
@@ -334,8 +341,8 @@ static bool is_same_task(const struct data_want *a, const struct data_want *b)
         return a->goal == b->goal && a->owner == b->owner && epoch_equal(a->epoch, b->epoch);
 }
 
-/* An attempt usually takes several turns before it fails. The pause between attempts therefore grows until one of them
- * succeeds, or until the task changes. */
+/* Returns the delay before the next iteration. An attempt usually takes several iterations before it fails.
+ * The delay between attempts therefore grows until an attempt succeeds or the task changes. */
 static uint32_t next_pause(const struct data *d, enum data_step step)
 {
         static struct data_want task;
@@ -354,7 +361,8 @@ static uint32_t next_pause(const struct data *d, enum data_step step)
         return data_catch_up_pause(d, d->engine->look_ms == 0 ? LOOK_MS : d->engine->look_ms);
 }
 
-/* A request for promotion outlives neither its server nor its epoch. */
+/* Returns true if a pending promotion must be abandoned, because the server process has changed or a newer
+ * epoch is requested. */
 static bool is_promotion_void(const struct data *d, const struct data_seen *before)
 {
         if (before->pid != 0 && d->want.goal == DATA_LEAD && epoch_compare(d->want.epoch, d->memory.led) > 0)
@@ -383,8 +391,8 @@ static void look(struct data *d)
 
 uint32_t data_turn(struct data *d)
 {
-        static enum data_role seen = DATA_ROLE_STARTING; /* by the last look */
-        static uint64_t order;                           /* of the last step */
+        static enum data_role seen = DATA_ROLE_STARTING; /* Role found by the previous look. */
+        static uint64_t order;                           /* want.order of the previous step. */
 
         data_hang_prepare(d);
         data_run_reap(d);
@@ -395,7 +403,7 @@ uint32_t data_turn(struct data *d)
         judge_epoch(d);
         judge_copy(d);
         keep_mark(d);
-        /* others wait for that, and not for what the next step does */
+        /* Report these changes before the step, which may block, because other nodes are waiting for them. */
         if (d->is.role != seen || !epoch_equal(d->is.caught_up, d->was.caught_up))
                 tell(d);
         seen = d->is.role;
@@ -405,7 +413,7 @@ uint32_t data_turn(struct data *d)
         data_hang_describe(d);
         tell(d);
         uint32_t pause = next_pause(d, step);
-        if (d->wanted && order != d->want.order) { /* what comes of it is told at once */
+        if (d->wanted && order != d->want.order) { /* Report the result of a new desired state promptly. */
                 order = d->want.order;
                 return pause < AGAIN_MS ? pause : AGAIN_MS;
         }

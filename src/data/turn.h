@@ -1,7 +1,8 @@
-/* turn.h - one turn of haven-data: look, judge whose the data is and which epoch holds, one step, tell. */
+/* One iteration of haven-data's main loop: inspect the server, validate the epoch and the data, take one step
+ * toward the desired state, and report to haven-core. */
 #pragma once
 
 #include "data/engine.h"
 
-/* Milliseconds until the next turn, if nothing happens before. */
+/* Runs one iteration. Returns the delay in ms until the next iteration, unless an event arrives earlier. */
 uint32_t data_turn(struct data *d);

@@ -1,5 +1,5 @@
-/* ask.c - the kernel's questions, which haven-drbd (call.c) brings: a connection for each, on which stands what is
- * asked, and to which one byte is the answer. */
+/* The socket on which haven-data receives the requests of DRBD's handler program, haven-drbd (call.c). Each
+ * request uses its own connection. The request is the name of the handler, and the reply is one byte. */
 #include "data/drbd/drbd.h"
 
 #include "base/text.h"
@@ -31,7 +31,9 @@ int drbd_ask_open(struct drbd_ask *a, const char *path)
         return 0;
 }
 
-/* What has not said yet what it wants is asked again with the next look. */
+/* Reads the request of a new connection. If no request arrives in time, the connection is closed and
+ * haven-drbd tries again. A fence-peer request is queued for drbd_ask_answer(); any other request reports a
+ * split brain. */
 static void take(struct drbd_ask *a, int fd)
 {
         char word[32] = "";
@@ -52,7 +54,7 @@ void drbd_ask_hear(struct drbd_ask *a)
         const struct timeval soon = {.tv_usec = 200000};
         int fd;
 
-        /* who was ended, or asks by a connection that is older than the last answer */
+        /* Drop the queued requests whose handler has closed its connection. */
         for (size_t i = 0; i < a->count;) {
                 char byte;
                 if (recv(a->call[i], &byte, 1, MSG_DONTWAIT) == 0) {

@@ -1,6 +1,7 @@
-/* call.c - haven-drbd: DRBD in the kernel runs it to ask what the other node's copy is worth, or to tell that both
- * were written. haven-data knows (ask.c); the answer is our exit status. As long as there is none the kernel
- * acknowledges nothing, so we wait through an update of haven, too. */
+/* haven-drbd, the handler program that the DRBD kernel module runs to ask whether the peer's data is outdated
+ * (fence-peer), or to report a split brain. The program forwards the request to haven-data (ask.c) and exits
+ * with the reply as its status. The kernel acknowledges no writes until it has the reply, so the program
+ * keeps retrying, even while haven is being upgraded. */
 #include "base/text.h"
 
 #include <stdio.h>
@@ -10,9 +11,10 @@
 #include <time.h>
 #include <unistd.h>
 
-#define PAUSE_NS  200000000L
-#define TRIES     3000 /* ten minutes; haven-data has the kernel go on then, when it may */
-#define TELLS     10   /* where nobody waits for an answer */
+#define PAUSE_NS 200000000L
+/* Attempts for fence-peer: ten minutes. After that, haven-data itself resumes I/O when that is safe. */
+#define TRIES     3000
+#define TELLS     10 /* Attempts for a notification, which needs no reply. */
 #define NOT_KNOWN 1
 
 static int ask(const char *word, const struct sockaddr_un *address)

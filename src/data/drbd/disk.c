@@ -1,4 +1,5 @@
-/* disk.c - whether anybody has written to a disk. Read past the cache, which knows nothing of what DRBD writes below it. */
+/* Checks whether a DRBD backing disk is blank. Reads bypass the page cache, because the cache does not
+ * reflect the writes that DRBD makes below it. */
 #include "data/drbd/drbd.h"
 
 #include <errno.h>

@@ -1,4 +1,4 @@
-/* drbd.c - DRBD as an engine: looks at it, and has its own programs do what plan.c says, one at a time. */
+/* The DRBD engine of haven-data: reads the device's state and runs drbdadm for each action of plan.c. */
 #include "data/drbd/drbd.h"
 
 #include "base/file.h"
@@ -13,39 +13,39 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define CONNECT_MS 2000  /* between two tries */
-#define REFUSED_MS 10000 /* the same, after DRBD has refused the replica */
+#define CONNECT_MS 2000  /* Interval between connection attempts. */
+#define REFUSED_MS 10000 /* Interval between attempts after DRBD has refused the replica. */
 #define UP_MS      5000
-#define PROBE_MS   3000 /* between two looks at a disk that cannot be used */
+#define PROBE_MS   3000 /* Interval between probes of an unusable disk. */
 #define UNASKED_MS 2000
-#define TRIES      5 /* of a promotion, before the group is better off elsewhere */
+#define TRIES      5 /* Failures in a row before haven gives up on an action. */
 
-#define KERNEL_SAID (256 * 1024) /* 200 to 400 bytes for each device of the machine */
+#define KERNEL_SAID (256 * 1024) /* /proc/drbd has 200 to 400 bytes for each device. */
 
 struct drbd {
         struct drbd_setup at;
         struct drbd_ask ask;
 
         struct drbd_state now;
-        bool seen; /* the last look at it succeeded; else this is what was seen before: */
+        bool seen; /* The last attempt to read `now` succeeded. */
         struct data_is last;
-        bool waited, dropped;  /* as of struct drbd_wish */
-        uint64_t frozen_since; /* and may go on, and nobody asks; 0: it is not so */
+        bool waited, dropped;  /* The last look had to wait for the peer; see also drbd_wish.dropped. */
+        uint64_t frozen_since; /* Start of a needless I/O suspension without a handler request, or 0. */
 
-        bool adjust;             /* the kernel has the device as an older file describes it */
-        bool probed;             /* what is on the disk below is known: */
-        bool made;               /* it is prepared for DRBD, */
-        bool fresh;              /* and was never in step; */
-        bool holds;              /* then somebody has written to it before */
-        bool older;              /* it was in step, later than it looks */
-        struct drbd_state noted; /* when it was probed last */
-        bool attached;           /* the disk was, since the device was set up */
+        bool adjust;             /* The kernel uses an outdated configuration. */
+        bool probed;             /* The backing disk was probed, so the next four fields are valid. */
+        bool made;               /* The disk has DRBD metadata. */
+        bool fresh;              /* The disk was never synchronized. */
+        bool holds;              /* The disk was never synchronized, but contains data. */
+        bool older;              /* The data is older than the generation in the state file. */
+        struct drbd_state noted; /* State at the time of the last probe. */
+        bool attached;           /* The disk has been attached since the device was created. */
         uint64_t connect_next, up_next, probe_next;
-        unsigned failed;  /* programs in a row, */
-        unsigned refused; /* and promotions */
-        bool detached;    /* by us: its disk is as good as before */
-        bool formats;     /* gets a file system before anybody may use it */
-        bool searched;    /* check-resize has run since the last get-gi */
+        unsigned failed;  /* Consecutive failed commands. */
+        unsigned refused; /* Consecutive failed promotions. */
+        bool detached;    /* haven detached the disk; the disk has not failed. */
+        bool formats;     /* A file system must be created before the device is used. */
+        bool searched;    /* check-resize has run since the last get-gi. */
         struct drbd_keep keep;
         struct drbd_refusal refusal;
 };
@@ -84,13 +84,13 @@ static int begin(struct data *d)
         }
         d->gone = m->ask.listens;
         drbd_refusal_open(&m->refusal);
-        /* who led when haven-data ended leads until it is seen that it does not */
+        /* Assume that a primary is still the primary after a restart of haven-data. */
         if (!epoch_none(d->memory.led) && !d->memory.left)
                 m->last.role = DATA_ROLE_LEADER;
         return 0;
 }
 
-/* --- looking --- */
+/* Observing the device. */
 
 static bool is_missing(const char *said)
 {
@@ -161,7 +161,7 @@ static struct drbd_wish wish_of(const struct data *d, enum data_goal goal)
                            d->want.owner == m->at.peer && d->want.set >> d->settings.self & 1};
 }
 
-/* K2: the kernel goes on alone when it is told so, and it is told so when the document says it. */
+/* Replies to fence-peer requests. K2: DRBD may continue alone only after the cluster has committed that. */
 static void answer(struct data *d, struct drbd *m)
 {
         struct drbd_wish wish = wish_of(d, d->want.goal);
@@ -187,8 +187,8 @@ static void answer(struct data *d, struct drbd *m)
                 m->frozen_since = data_now_ms();
 }
 
-/* What was never in step is nothing, or data from before DRBD; or the first to lead was interrupted, which has marked it
- * and has no number of its data yet. */
+/* Classifies a disk that was never synchronized. It has data if it was written before DRBD was set up, or if
+ * the first promotion was interrupted after writing the marker but before recording a generation. */
 static enum data_copy fresh_copy(const struct data *d, const struct drbd *m)
 {
         bool begun = data_memory_knows(&d->memory) && d->memory.note[0] == '\0';
@@ -205,15 +205,15 @@ static enum data_copy copy_of(const struct data *d, const struct drbd *m)
         switch (m->now.disk) {
         case DRBD_COMING: return DATA_COPY_UNKNOWN;
         case DRBD_NO_DISK: return m->detached || !m->attached ? DATA_COPY_UNKNOWN : DATA_COPY_STALE;
-        case DRBD_INCONSISTENT: /* half a copy, and nobody to take the rest from, is none */
+        case DRBD_INCONSISTENT: /* Incomplete data without a peer counts as no data. */
                 return m->fresh ? fresh_copy(d, m) : is_linked(m) ? DATA_COPY_STALE : DATA_COPY_NONE;
         case DRBD_OUTDATED: return DATA_COPY_STALE;
         default: return m->older && !m->now.primary ? DATA_COPY_STALE : DATA_COPY_FOUND;
         }
 }
 
-/* A program that has writes go on without the other copy is under way. It may come late: so that copy cannot count
- * again before it has ended (K1). */
+/* Returns true while `drbdadm resume-io` runs. The command lets writes continue without the peer and may take
+ * effect late, so the peer must not become synchronous until the command has exited (K1). */
 static bool is_resuming(const struct data *d)
 {
         return data_job_runs(d) && strcmp(d->job.name, "resume-io") == 0;
@@ -238,8 +238,9 @@ static void tell_peer(struct data *d, const struct drbd *m)
         f->behind_bytes = m->now.missing;
 }
 
-/* K7: it may come back as it was, and would look as if it had all. K5: DRBD would go on over the network. But then one
- * copy is left, and not here: when that is cut off, too, this node would ask it out of the set. */
+/* Handles a failed disk. K7: the disk could return unchanged and look up to date, so its marker is voided.
+ * K5: DRBD would keep serving from the peer's disk, but the node gives up the primary role. Otherwise it
+ * could later remove the only remaining copy from the synchronous set. */
 static void lose_disk(struct data *d, const struct drbd *m)
 {
         if (!d->memory.unproven && data_memory_knows(&d->memory))
@@ -273,22 +274,23 @@ static void look(struct data *d)
                 answer(d, m);
                 tell(d, m);
                 m->last = d->is;
-        } else { /* a busy machine changes nothing */
+        } else { /* A failed query, as on a busy machine, must not change the reported state. */
                 memcpy(m->last.text, d->is.text, sizeof(d->is.text));
                 d->is = m->last;
         }
         drbd_refusal_look(d, &m->refusal, m->at.minor, peer_name(d), is_linked(m));
-        /* the cluster may have to say first that the other copy does not count: not for one that cannot lead */
+        /* Report the epoch early if the data is usable, because the cluster may have to remove the peer from
+         * the synchronous set before DRBD can be promoted. */
         if (d->is.role != DATA_ROLE_LEADER && d->is.data == DATA_COPY_FOUND && is_given(d))
                 d->is.epoch = d->want.epoch;
 }
 
-/* --- its programs --- */
+/* Running DRBD's programs. */
 
 static const struct {
         const char *word, *option;
 } deeds[DRBD_DEEDS] = {
-        [DRBD_UP] = {"adjust", NULL}, /* goes on with what is there by half */
+        [DRBD_UP] = {"adjust", NULL}, /* Also completes a partly configured device. */
         [DRBD_DOWN] = {"down", NULL},
         [DRBD_CONNECT] = {"connect", NULL},
         [DRBD_YIELD] = {"connect", "--discard-my-data"},
@@ -310,7 +312,7 @@ static enum data_step start(struct data *d, char *const argv[], const char *name
         return DATA_FAILED;
 }
 
-/* All but the network, which `adjust` adds later. That of 8.4 cannot leave it out. */
+/* Sets up everything except the network, which `adjust` adds later. DRBD 8.4 has no `--skip-net`. */
 static enum data_step attach(struct data *d, const struct drbd *m)
 {
         char *adm = (char *)m->at.adm, *config = (char *)m->at.config, *resource = d->settings.resource;
@@ -336,7 +338,7 @@ static enum data_step order(struct data *d, const char *word, const char *option
         return start(d, argv, word);
 }
 
-/* The last line says what it came to. */
+/* Returns the last line of the job's output, which states the result. */
 static const char *last_words(struct data_job *job)
 {
         size_t n = strlen(job->said);
@@ -347,8 +349,8 @@ static const char *last_words(struct data_job *job)
         return line ? line + 1 : job->said[0] ? job->said : "no error output";
 }
 
-/* Whether a disk that was never synchronized has data from before DRBD. The device can be up already, after a restart of
- * haven-data. False: the disk cannot be read, so it must not be reported as empty. */
+/* Sets m->holds if a disk that was never synchronized has data from before DRBD. The device can be up after a
+ * restart of haven-data. Returns false if the disk is unreadable, so that it is not reported as empty. */
 static bool find_earlier_data(struct data *d, struct drbd *m)
 {
         bool receives = is_linked(m) && m->now.peer_disk > DRBD_INCONSISTENT;
@@ -380,7 +382,7 @@ static void note_generation(struct data *d, struct drbd *m,
         data_memory_save(&d->settings, &d->memory);
 }
 
-/* What `get-gi` says: the numbers of the data, or that the disk is not prepared. */
+/* Processes the output of `get-gi`: the generation identifiers, or nothing if there is no metadata. */
 static bool take_probe(struct data *d, struct drbd *m)
 {
         uint64_t generation[DRBD_GENERATIONS];
@@ -394,10 +396,10 @@ static bool take_probe(struct data *d, struct drbd *m)
                         m->made = true;
                         return m->probed = find_earlier_data(d, m);
                 }
-        if (m->now.known) /* it was set up or lost its disk meanwhile: asked again when it rests */
+        if (m->now.known) /* The device came up or lost its disk meanwhile; rest() probes again. */
                 return true;
         m->made = false;
-        /* it says nothing at all when it finds nothing */
+        /* get-gi prints nothing if the disk has no metadata. */
         m->probed = WIFEXITED(d->job.status) && d->job.said[strspn(d->job.said, " \n")] == '\0';
         if (!m->probed)
                 data_text(d, "cannot read the DRBD metadata on %s: %s", d->settings.disk,
@@ -410,10 +412,10 @@ static bool take_result(struct data *d, struct drbd *m)
         const char *name = d->job.name;
         bool good = WIFEXITED(d->job.status) && WEXITSTATUS(d->job.status) == 0;
 
-        m->seen = false; /* all may be different now */
+        m->seen = false; /* The command may have changed the state. */
         if (strcmp(name, "get-gi") == 0)
                 return take_probe(d, m);
-        if (strcmp(name, "check-resize") == 0) { /* get-gi shows whether it has found anything */
+        if (strcmp(name, "check-resize") == 0) { /* The next get-gi shows the result. */
                 m->searched = true;
                 m->probe_next = 0;
                 return true;
@@ -423,7 +425,7 @@ static bool take_result(struct data *d, struct drbd *m)
                 return true;
         }
         if (!good) {
-                /* what still uses the device is being ended, and then it can be */
+                /* Demotion is expected to fail until the users of the device have been stopped. */
                 m->failed += strcmp(name, "secondary") != 0;
                 m->refused += strcmp(name, "primary") == 0;
                 m->detached &= strcmp(name, "detach") != 0;
@@ -447,9 +449,9 @@ static bool take_result(struct data *d, struct drbd *m)
         return true;
 }
 
-/* --- steps --- */
+/* Steps toward the desired state. */
 
-/* Nothing is made of a disk on which anything stands: that is a person's to say. */
+/* Creates DRBD metadata, but only on a blank disk. An operator must decide about a disk with data. */
 static enum data_step prepare(struct data *d, struct drbd *m)
 {
         char *argv[] = {m->at.adm, "-c",        m->at.config,         "--",
@@ -460,7 +462,7 @@ static enum data_step prepare(struct data *d, struct drbd *m)
                 data_text(d, "creating DRBD metadata on the empty disk %s", d->settings.disk);
                 return start(d, argv, "create-md");
         }
-        m->probed = false; /* somebody may prepare it by hand */
+        m->probed = false; /* An operator may create the metadata manually. */
         if (blank < 0)
                 data_text(d, "cannot read %s: %s", d->settings.disk, data_error_text(-blank));
         else if (data_memory_knows(&d->memory))
@@ -477,7 +479,7 @@ static enum data_step prepare(struct data *d, struct drbd *m)
         return DATA_FAILED;
 }
 
-/* What nobody has ever written to gets a file system, so that it can be mounted. */
+/* Creates a file system on a blank device, so that the device can be mounted. */
 static enum data_step format(struct data *d, struct drbd *m)
 {
         char program[DATA_PATH];
@@ -500,7 +502,7 @@ static bool is_early(uint64_t *next, unsigned pause)
 
 static enum data_step promote(struct data *d, struct drbd *m, enum drbd_deed deed)
 {
-        if (m->refused >= TRIES) { /* K5: with another epoch, here or elsewhere */
+        if (m->refused >= TRIES) { /* K5: the next attempt needs a new epoch. */
                 m->refused = 0;
                 data_lead_failed(d);
                 return DATA_FAILED;
@@ -531,7 +533,7 @@ static enum data_step rest(struct data *d, struct drbd *m)
 
         if (m->now.disk >= DRBD_INCONSISTENT && has_changed(m))
                 return order(d, "get-gi", NULL);
-        /* in the middle of a copy for a moment, and whole again before anybody has ceased to count on it */
+        /* A short resynchronization finished while this node was still in the synchronous set. */
         if (d->memory.unproven && !m->now.primary && is_linked(m) && m->now.disk == DRBD_UP_TO_DATE &&
             d->want.set >> d->settings.self & 1)
                 data_copy_restore(d);
@@ -599,14 +601,15 @@ static enum data_step carry_out(struct data *d, struct drbd *m, const struct drb
                         d,
                         "this node no longer runs the group; writes that are still waiting for an acknowledgment from %s fail with an I/O error",
                         peer_name(d));
-                m->detached = true; /* before it shows: else it would look like a disk that fails */
+                m->detached = true; /* Set in advance, or the detach would look like a disk failure. */
                 break;
         default: break;
         }
         return order(d, deeds[plan->deed].word, deeds[plan->deed].option);
 }
 
-/* It has led on while haven was away, and is given the next epoch. What that one waits for DRBD waits for already. */
+/* Enters a new epoch on a device that stayed primary while haven was not running. DRBD must already be
+ * waiting for the peer if the new epoch requires that. */
 static enum data_step enter_next(struct data *d, const struct drbd *m, const struct drbd_wish *w)
 {
         if (!w->alone && m->now.link != DRBD_LINKED && !m->now.frozen) {
@@ -645,7 +648,7 @@ static enum data_step act(struct data *d, enum data_goal goal)
         if (m->adjust && m->now.known && !(wish.counted && m->now.link == DRBD_ALONE))
                 return order(d, "adjust", NULL);
         if ((!m->now.known || m->fresh) && !m->probed && data_now_ms() < m->probe_next)
-                return DATA_FAILED; /* as it was said */
+                return DATA_FAILED; /* The status text already has the reason. */
         /* The metadata is at the end of the disk, and must be moved there after the disk was enlarged. */
         if (!m->probed && !m->now.known && !m->searched)
                 return order(d, "check-resize", NULL);

@@ -1,11 +1,13 @@
-/* drbd.h - what the files of the DRBD engine share (engine.h says what an engine owes).
+/* Internal declarations of the DRBD engine of haven-data. engine.h describes the interface that an engine
+ * implements.
  *
- * The server is DRBD in the kernel. It writes each block on both nodes before it says that it is written, and
- * when it loses the other it acknowledges nothing more until somebody tells it what the other's copy is worth. It
- * asks by a program, haven-drbd (call.c), which asks us (ask.c); and we say that the copy does not count when the
- * committed document says so, never before (K2). The same question stands before each promotion without the other.
+ * The "server" of this engine is the DRBD kernel module. DRBD acknowledges a write only when both nodes have
+ * stored it. When DRBD loses its peer, it suspends all writes until it is told whether the peer's data is
+ * outdated. To find out, DRBD runs the fence-peer handler haven-drbd (call.c), which asks haven-data (ask.c).
+ * haven-data declares the peer outdated only after the cluster has committed the peer's removal from the
+ * synchronous set (K2). DRBD runs the same handler before each promotion while the peer is disconnected.
  *
- * What is done next is decided in plan.c, from nothing but what is seen and what is wanted. */
+ * plan.c chooses the next action, using only the observed state and the desired state. */
 #pragma once
 
 #include "data/engine.h"
@@ -13,178 +15,201 @@
 #include <sys/stat.h>
 
 enum drbd_disk {
-        DRBD_NO_DISK,      /* none, or one that fails */
-        DRBD_COMING,       /* is being attached: it will say */
-        DRBD_INCONSISTENT, /* never had all, or is in the middle of a copy */
-        DRBD_OUTDATED,     /* knows that the other has gone on without it */
-        DRBD_CONSISTENT,   /* whole; the other may have gone on */
+        DRBD_NO_DISK,      /* The disk is detached or has failed. */
+        DRBD_COMING,       /* The disk is being attached; its state is not known yet. */
+        DRBD_INCONSISTENT, /* The data was never complete, or a resynchronization is in progress. */
+        DRBD_OUTDATED,     /* The peer is known to have newer data. */
+        DRBD_CONSISTENT,   /* The data is complete, but the peer may have newer data. */
         DRBD_UP_TO_DATE,
-        DRBD_UNSEEN /* the other's, while there is no connection */
+        DRBD_UNSEEN /* State of the peer's disk while there is no connection. */
 };
 
 enum drbd_link {
-        DRBD_ALONE, /* has given up, or was told to: looks for nobody */
+        /* StandAlone: DRBD does not try to connect, because it gave up or was told to disconnect. */
+        DRBD_ALONE,
         DRBD_SEEKING,
         DRBD_LINKED
 };
 
 struct drbd_state {
-        bool known; /* the kernel has the device; else nothing below says anything */
+        bool known; /* The device exists in the kernel. Otherwise the other fields are meaningless. */
         bool primary, peer_primary;
-        bool frozen; /* acknowledges nothing until it is told what the other copy is worth */
-        bool busy;   /* the disk here has not done all that it was given */
+        bool frozen; /* I/O is suspended until DRBD learns whether the peer is outdated. */
+        bool busy;   /* The local disk has pending requests. */
         enum drbd_disk disk, peer_disk;
         enum drbd_link link;
-        uint64_t missing; /* bytes that differ, as far as it knows */
-        bool fresh;       /* the copy here was never in step with any other (drbd_generations_read()) */
+        uint64_t missing; /* Bytes that DRBD knows to be out of sync. */
+        bool fresh; /* The local data has never been synchronized with a peer; see drbd_generations_read(). */
 };
 
-/* state.c: from what `drbdsetup events2 --now --statistics` prints. */
+/* Parses the output of `drbdsetup events2 --now --statistics`. */
 void drbd_state_read(const char *text, struct drbd_state *ret_state);
-/* The same of 8.4, which tells all of it in /proc/drbd: no program need run for that. */
+/* Parses the contents of /proc/drbd. DRBD 8.4 reports its whole state there, so no program has to be run. */
 void drbd_state_read_kernel(const char *text, unsigned minor, struct drbd_state *ret_state);
 
-/* Each time one copy goes on alone, its data gets a new number; it keeps the one before, and two older. */
+/* DRBD gives the data a new generation identifier each time that one node continues without the other. It
+ * also keeps the three preceding identifiers. */
 #define DRBD_GENERATIONS 4
-#define DRBD_JUST_MADE   4 /* the number of a copy that never had any data */
-/* From what `drbdadm get-gi` prints, the newest first. False: there are none in it. */
+#define DRBD_JUST_MADE   4 /* Generation identifier of a device that has never held data. */
+/* Parses the generation identifiers, newest first, from the output of `drbdadm get-gi`. Returns false if
+ * `text` does not begin with them. */
 bool drbd_generations_read(const char *text, uint64_t ret_generation[static DRBD_GENERATIONS]);
 
+/* The desired state of the device, as input to drbd_plan(). */
 struct drbd_wish {
         enum data_goal goal;
-        /* leading: */
-        bool alone;   /* the other copy does not count, by the committed document */
-        bool dropped; /* and it has just come to that, for nobody hears the other node */
-        bool chosen;  /* it leads with what there is here, whatever DRBD thinks of it */
-        bool unasked; /* the kernel waits for an answer, and nobody of it has asked for long */
-        bool lost;    /* as of struct data_want */
-        /* following: */
-        bool yields;  /* both have written, and the other has the group now */
-        bool counted; /* the other has the group, and this copy still counts */
+        /* The next five fields apply to the primary. */
+        bool alone; /* The cluster has committed the peer's removal from the synchronous set. */
+        /* The peer was removed because its node is unreachable, but DRBD still considers it connected. */
+        bool dropped;
+        bool chosen;  /* Promote with the local data, even if DRBD does not consider it up to date. */
+        bool unasked; /* I/O is suspended, but no fence-peer handler has asked for some time. */
+        bool lost;    /* Copy of `lost` in struct data_want. */
+        /* The next two fields apply to a replica. */
+        bool yields;  /* There is a split brain, and the peer owns the group. */
+        bool counted; /* The peer owns the group, and this node is still in the synchronous set. */
 };
 
 enum drbd_deed {
-        DRBD_REST, /* all is as wanted */
-        DRBD_WAIT, /* for something that others do */
+        DRBD_REST, /* The device is in the desired state. */
+        DRBD_WAIT, /* Wait for the peer, the cluster or the disk. */
         DRBD_UP,
-        DRBD_UP_ALONE, /* and looks for nobody yet */
+        DRBD_UP_ALONE, /* Bring the device up without connecting to the peer. */
         DRBD_DOWN,
         DRBD_CONNECT,
-        DRBD_YIELD, /* connects, and takes back what it alone has written */
-        DRBD_CUT,   /* off from a node that is thought to be gone, before DRBD itself notices */
+        DRBD_YIELD, /* Connect, and discard the writes that only this node has. */
+        /* Force a disconnect, for example from a failed node before DRBD itself notices the failure. */
+        DRBD_CUT,
         DRBD_PRIMARY,
-        DRBD_PRIMARY_CHOSEN, /* its copy counts as whole from now on */
+        DRBD_PRIMARY_CHOSEN, /* Force the promotion, which declares the local data up to date. */
         DRBD_SECONDARY,
         DRBD_RESUME,
-        DRBD_DETACH, /* so that what waits fails, when it is resumed */
+        DRBD_DETACH, /* Detach the disk, so that suspended writes fail when I/O is resumed. */
         DRBD_DEEDS
 };
 
-/* plan.c */
+/* The next action for the device. */
 struct drbd_plan {
         enum drbd_deed deed;
-        const char *why; /* of DRBD_WAIT */
+        const char *why; /* Status message for DRBD_WAIT. */
 };
+/* Chooses the next action from the observed state `s` and the desired state `w`. Has no side effects. */
 struct drbd_plan drbd_plan(const struct drbd_state *s, const struct drbd_wish *w);
-/* What the kernel is told that asks what the other copy is worth, by the exit status of its handler. `entered`:
- * this node was given the group in an epoch that it has not left. */
+/* Replies to a fence-peer request. The kernel receives the reply as the exit status of the handler.
+ * DRBD_NOT_YET is never sent; it means that the request stays pending. */
 enum {
         DRBD_NOT_YET = 0,
-        DRBD_NOT_KNOWN = 1, /* it goes on waiting, or is not promoted */
-        DRBD_COUNTS_NOT = 4 /* the other copy is outdated */
+        DRBD_NOT_KNOWN = 1, /* DRBD keeps I/O suspended, or refuses the promotion. */
+        DRBD_COUNTS_NOT = 4 /* The peer's data is outdated. */
 };
+/* Returns the reply to a fence-peer request. `entered` means that this node has entered the epoch in which it
+ * is to be the primary, and has not left it. */
 int drbd_answer(const struct drbd_state *s, const struct drbd_wish *w, bool entered);
 
-/* file.c: the resource as DRBD's own files describe it. */
+/* Input for generating DRBD's resource file (file.c). */
 struct drbd_file {
-        unsigned version;    /* 8 or 9 */
-        const char *host;    /* this machine's name, by which DRBD finds itself */
-        const char *device;  /* "/dev/drbd0" */
-        const char *program; /* haven-drbd; and */
-        const char *socket;  /* where it asks: both of characters that no shell looks at */
-        uint8_t peer;        /* DATA_NOBODY: there is none */
-        const char *secret;  /* both nodes show each other that they know it */
+        unsigned version;    /* Major version of DRBD: 8 or 9. */
+        const char *host;    /* Host name, by which DRBD identifies the local node. */
+        const char *device;  /* For example "/dev/drbd0". */
+        const char *program; /* Path of haven-drbd; must not contain shell metacharacters. */
+        const char *socket;  /* Socket that haven-drbd connects to; must not contain shell metacharacters. */
+        uint8_t peer;        /* Node index of the peer; DATA_NOBODY if there is none. */
+        const char *secret;  /* Shared secret with which the nodes authenticate each other. */
 };
 #define DRBD_FILE_MAX 4096
-/* Bytes written; 0: it does not fit, or would not be what it says: a name or path that needs quoting. */
+/* Generates the resource file in `text` and returns its length. Returns 0 if the file does not fit, or if a
+ * name or path contains characters that would need escaping. */
 size_t drbd_file_write(const struct data_settings *s, const struct drbd_file *f,
                        char text[static DRBD_FILE_MAX]);
 #define DRBD_FILE_HEAD "# Written by haven from haven.conf"
-/* What such a file says of these two. False: it is none. */
+/* Extracts the device and the backing disk from a resource file. Returns false if haven did not generate the
+ * file. */
 bool drbd_file_read(const char *text, char device[static DATA_PATH], char disk[static DATA_PATH]);
 
-/* setup.c: what there is of DRBD here, and the files that tell it of the device. */
+/* The local DRBD installation and the configuration files of the device (setup.c). */
 struct drbd_setup {
-        char device[DATA_PATH]; /* "/dev/drbd0" */
+        char device[DATA_PATH]; /* For example "/dev/drbd0". */
         unsigned minor;
-        unsigned version; /* of the kernel's DRBD: 8 or 9 */
-        uint8_t peer;     /* DATA_NOBODY: none */
+        unsigned version; /* Major version of the kernel module: 8 or 9. */
+        uint8_t peer;     /* Node index of the peer; DATA_NOBODY if there is none. */
         char adm[DATA_PATH], setup[DATA_PATH], config[DATA_PATH + 16], socket[DATA_PATH + 8];
-        bool changed; /* the kernel may have the device as an older file describes it */
+        bool changed; /* The resource file has changed, so the kernel may still use the old configuration. */
 };
-/* 0, or data_text() says what is missing. The mark lies in d->settings.data from then on, a directory. */
+/* Finds DRBD's programs and writes its configuration files. Returns 0, or -1 with the error in the status
+ * text. Changes d->settings.data from the device to the directory that holds the marker file. */
 int drbd_set_up(struct data *d, struct drbd_setup *ret_setup);
-/* A program that answers at once: its exit status; -1: it did not end. */
+/* Size of the output buffer of drbd_run(). */
 #define DRBD_SAID   4096
 #define DRBD_KERNEL "/proc/drbd"
+/* Runs a short-lived program and captures its output in `said`. Returns the exit status, or -1 if the program
+ * could not be run, was killed or timed out. */
 int drbd_run(char *const argv[], char said[static DRBD_SAID]);
 
-/* ask.c: those who ask for the kernel. */
+/* Maximum number of pending fence-peer requests (ask.c). */
 #define DRBD_CALLS 8
 struct drbd_ask {
         int listens;
         size_t count;
-        int call[DRBD_CALLS]; /* wait for an answer */
-        bool split; /* the kernel has found that both copies were written; until they are connected again */
+        int call[DRBD_CALLS]; /* Connections that are waiting for a reply. */
+        bool split;           /* DRBD has reported a split brain. Cleared when the nodes reconnect. */
 };
+/* Creates the listening socket at `path`. Returns 0 or a negative errno. */
 int drbd_ask_open(struct drbd_ask *a, const char *path);
+/* Accepts new connections and reads their requests. */
 void drbd_ask_hear(struct drbd_ask *a);
+/* Sends `answer` to all pending fence-peer requests and closes their connections. */
 void drbd_ask_answer(struct drbd_ask *a, int answer);
 
-/* refusal.c */
+/* The reason why DRBD refuses the connection to the peer (refusal.c). */
 struct drbd_refusal {
-        int log; /* the kernel log; -1: it cannot be read */
+        int log; /* Descriptor of the kernel log; -1 if it cannot be read. */
         size_t reason;
         uint64_t until;
-        char text[DATA_WARNING_TEXT]; /* "": no connection was refused recently */
+        char text[DATA_WARNING_TEXT]; /* Description; "" if no connection was refused recently. */
 };
 void drbd_refusal_open(struct drbd_refusal *r);
-/* Updates r->text, and reports it as a warning. Called in every turn. */
+/* Updates r->text and reports it as a warning. Called in every loop iteration. */
 void drbd_refusal_look(struct data *d, struct drbd_refusal *r, unsigned minor, const char *peer, bool linked);
 
-/* volume.c */
+/* Buffer size for LVM names (volume.c). */
 #define DRBD_VOLUME_NAME 128
 struct drbd_volume {
         char group[DRBD_VOLUME_NAME], name[DRBD_VOLUME_NAME];
-        uint64_t size, spare;        /* bytes; `spare`: what is free in its group */
-        char pool[DRBD_VOLUME_NAME]; /* "": it is none of a thin pool */
+        uint64_t size, spare;        /* Size of the volume and free space in its volume group, in bytes. */
+        char pool[DRBD_VOLUME_NAME]; /* Name of the thin pool; "" if the volume is not a thin volume. */
 };
-/* Whether it is one of LVM's. */
+/* Returns true if `disk` is an LVM logical volume. Stores the result of stat() in `ret_at`. */
 bool drbd_volume_find(const char *disk, struct stat *ret_at);
-/* "  vg0/files/33554432/1040187392/", among warnings. */
+/* Parses an output line of lvs, such as "vg0/files/33554432/1040187392/". Skips other lines, such as
+ * warnings. */
 bool drbd_volume_read(const char *text, struct drbd_volume *ret_volume);
-/* Bytes for a snapshot that holds for good, or at least until what differs is overwritten; 0: there is less. */
+/* Returns the size in bytes to allocate for a snapshot: enough for the whole volume if that much is free,
+ * otherwise drbd_volume_least(). Returns 0 if even that much is not free. */
 uint64_t drbd_volume_room(const struct drbd_volume *v, uint64_t differs);
+/* Returns the minimum size of a snapshot that stays valid while `differs` bytes are overwritten. */
 uint64_t drbd_volume_least(const struct drbd_volume *v, uint64_t differs);
 
-/* keep.c: a snapshot of what only this node has. */
+/* State of the snapshot that preserves the data that only this node has after a split brain (keep.c). */
 struct drbd_keep {
         struct drbd_volume volume;
-        uint64_t room; /* bytes that it gets; 0: not known yet */
+        uint64_t room; /* Size to allocate in bytes; 0 if not known yet. */
         uint64_t next;
         char name[DRBD_VOLUME_NAME];
-        bool told; /* why there is none */
+        bool told; /* The failure to create the snapshot has been logged. */
 };
-/* One step: DATA_DONE when the disk may be overwritten. A disk that is not a logical volume cannot have a snapshot: it
- * stays as it is until an operator has `invalidated` it. */
+/* Takes one step toward creating the snapshot. Returns DATA_DONE when the disk may be overwritten. A disk
+ * that is not a logical volume cannot have a snapshot, so it is left unchanged until an operator has
+ * invalidated it (`invalidated`). */
 enum data_step drbd_keep(struct data *d, struct drbd_keep *k, bool invalidated);
-/* One of its jobs, whose names begin with "lv", has ended. `differs`: bytes, as far as DRBD knows. */
+/* Processes the result of a job that drbd_keep() started; the names of these jobs begin with "lv". `differs`
+ * is the number of bytes that DRBD knows to be out of sync. */
 void drbd_keep_take(struct data *d, struct drbd_keep *k, uint64_t differs);
-/* Whether there is one of what this node has now. */
+/* Returns true if a snapshot of this node's current data exists. */
 bool drbd_is_kept(const struct data_memory *m);
-/* The device is being written: what comes now is in no snapshot. */
+/* Forgets the recorded snapshot. Called while the device is writable, because the snapshot lacks the new
+ * writes. */
 void drbd_keep_again(struct data *d);
 
-/* disk.c: whether there is nothing but zeros in its first megabyte, and with `whole` in its last. A negative errno
- * when it cannot be read. */
+/* Returns 1 if the first megabyte of the disk, and with `whole` also the last megabyte, contains only zeros.
+ * Returns 0 if not, and a negative errno if the disk cannot be read. */
 int drbd_disk_is_blank(const char *path, bool whole);

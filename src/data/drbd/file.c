@@ -1,4 +1,4 @@
-/* file.c - the resource file, in the form that the kernel's DRBD takes. */
+/* Generates and parses the DRBD resource file, in the syntax that the kernel's DRBD version requires. */
 #include "data/drbd/drbd.h"
 
 #include "base/text.h"
@@ -26,7 +26,8 @@ static void __attribute__((format(printf, 2, 3))) add(struct sheet *s, const cha
                 s->used += (size_t)n;
 }
 
-/* DRBD reads it without quotes, and a shell what is called: neither is to find anything of its own. */
+/* Returns true if `text` has no characters that are special to DRBD's parser or to the shell that runs the
+ * handlers. */
 static bool is_plain(const char *text)
 {
         return text[0] != '\0' &&
@@ -39,7 +40,8 @@ static bool is_quotable(const char *text)
         return text[0] != '\0' && text_is_clean(text) && text[strcspn(text, "\"\\")] == '\0';
 }
 
-/* Both versions take most words, in other sections. */
+/* Adds the options. DRBD 8 and 9 accept mostly the same options, but expect `fencing` in different
+ * sections. */
 static void add_options(struct sheet *f, const struct drbd_file *d)
 {
         bool nine = d->version >= 9;

@@ -1,5 +1,5 @@
-/* keep.c - what only this node has, of a disk that both have written: a snapshot of it, where the disk is a logical
- * volume, is made before DRBD overwrites it. A person removes it. */
+/* Preserves the data that only this node has after a split brain. If the backing disk is a logical volume,
+ * haven-data creates a snapshot before DRBD overwrites the disk. Only an operator removes the snapshot. */
 #include "data/drbd/drbd.h"
 
 #include "base/text.h"
@@ -18,11 +18,12 @@
 #define AGAIN_MS 10000
 #define MB       (UINT64_C(1) << 20)
 
-/* To look at a device of DRBD's can take as long as it waits for the other node. */
+/* Keeps LVM from scanning DRBD devices, because a read can block for as long as DRBD waits for its peer. */
 #define FILTER "devices { filter=[\"r|/dev/drbd.*|\"] }"
 
-/* Behind the number of the data, the note has the snapshot of it: "f1c4d0b9a3e2c450 vg0/files.haven-7.1-20261224-040000".
- * Until it is known to be there, a question mark parts them: it may have been made while haven was replaced. */
+/* The note in the state file holds the data generation, followed by the name of its snapshot:
+ * "f1c4d0b9a3e2c450 vg0/files.haven-7.1-20261224-040000". The separator is a question mark until the snapshot
+ * is known to exist, because haven-data may be restarted while lvcreate is running. */
 #define KEPT  ' '
 #define BEGUN '?'
 
@@ -31,7 +32,8 @@ bool drbd_is_kept(const struct data_memory *m)
         return strchr(m->note, KEPT) != NULL;
 }
 
-/* DRBD goes on under the same number of its data until the other copy has joined. */
+/* DRBD keeps the same data generation until the peer reconnects, so the generation alone does not show that
+ * the snapshot is outdated. */
 void drbd_keep_again(struct data *d)
 {
         char *snapshot = strpbrk(d->memory.note, (char[]){KEPT, BEGUN, '\0'});
@@ -58,7 +60,7 @@ static void note_kept(struct data *d, struct drbd_keep *k)
         char *snapshot = strchr(d->memory.note, BEGUN);
 
         k->told = false;
-        if (snapshot == NULL) /* the device has been written meanwhile */
+        if (snapshot == NULL) /* The device was written in the meantime. */
                 return;
         *snapshot = KEPT;
         data_memory_save(&d->settings, &d->memory);
@@ -104,7 +106,8 @@ static enum data_step ask(struct data *d, char *lvm, const struct stat *at)
         return run(d, "lvs", argv);
 }
 
-/* One that a haven-data before this one began to make. It is selected, not named: so lvs fails only where it cannot look. */
+/* Looks for a snapshot that an earlier haven-data process began to create. The snapshot is selected with -S
+ * instead of being named, so that lvs does not fail merely because the snapshot is missing. */
 static enum data_step ask_for(struct data *d, char *lvm, const char *snapshot)
 {
         char which[2 * DRBD_VOLUME_NAME + 32];
@@ -128,7 +131,8 @@ static void fail(struct data *d, struct drbd_keep *k, const char *why)
         k->told = true;
 }
 
-/* "  files.haven-7.1-20261224-040000/files", perhaps among warnings; without an origin it is not made to its end. */
+/* Processes the result of ask_for(): a line such as "files.haven-7.1-20261224-040000/files", possibly among
+ * warnings. A snapshot without an origin is incomplete. */
 static void take_begun(struct data *d, struct drbd_keep *k)
 {
         if (!WIFEXITED(d->job.status) || WEXITSTATUS(d->job.status) != 0) {
@@ -148,7 +152,7 @@ static void take_begun(struct data *d, struct drbd_keep *k)
                 drbd_keep_again(d);
 }
 
-/* By the epoch in which this node wrote last, and the time. */
+/* Names the snapshot after the last epoch in which this node was the primary, and the current time. */
 static void name_it(const struct data *d, struct drbd_keep *k)
 {
         char epoch[DATA_EPOCH_TEXT], date[32];
@@ -218,7 +222,7 @@ enum data_step drbd_keep(struct data *d, struct drbd_keep *k, bool invalidated)
         if (begun == NULL && k->room != 0)
                 return make(d, lvm, k);
         if (data_now_ms() < k->next)
-                return DATA_FAILED; /* as it was said */
+                return DATA_FAILED; /* The status text already has the reason. */
         if (begun != NULL)
                 return ask_for(d, lvm, begun + 1);
         k->next = data_now_ms() + AGAIN_MS;

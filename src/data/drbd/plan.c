@@ -1,4 +1,5 @@
-/* plan.c - the next deed, from what is seen and what is wanted. */
+/* Chooses the next action for a DRBD device from its observed and desired state. The functions have no side
+ * effects; drbd.c carries out the actions. */
 #include "data/drbd/drbd.h"
 
 static struct drbd_plan do_it(enum drbd_deed deed)
@@ -11,7 +12,7 @@ static struct drbd_plan wait_for(const char *why)
         return (struct drbd_plan){.deed = DRBD_WAIT, .why = why};
 }
 
-/* Whether the copy here may be written as it is. */
+/* Returns the reason why the local data does not permit a promotion, or NULL if it does. */
 static const char *lacks(const struct drbd_state *s, const struct drbd_wish *w)
 {
         switch (s->disk) {
@@ -51,8 +52,9 @@ static struct drbd_plan take(const struct drbd_state *s, const struct drbd_wish 
         return do_it(s->link == DRBD_SEEKING ? DRBD_CUT : DRBD_PRIMARY_CHOSEN);
 }
 
-/* What waits for the other copy fails without a disk. That is taken away by force, or it would wait, too: but DRBD ends
- * the kernel if the disk then completes what it was given before. */
+/* Makes the writes that are waiting for the peer fail, by detaching the disk and then resuming I/O. The
+ * detach is forced, because a normal detach would block too. However, DRBD crashes the kernel if the disk
+ * completes a request after a forced detach, so the disk must be idle first. */
 static struct drbd_plan fail_writes(const struct drbd_state *s)
 {
         if (s->disk == DRBD_NO_DISK)
@@ -76,14 +78,17 @@ static struct drbd_plan keep(const struct drbd_state *s, const struct drbd_wish 
         return do_it(s->link == DRBD_ALONE ? DRBD_CONNECT : DRBD_REST);
 }
 
-/* Nothing that is mounted is left when this is called: what still waits belongs to nobody. */
+/* Demotes the device. Nothing is mounted when this is called, so no application depends on the writes that
+ * are still suspended. */
 static struct drbd_plan give(const struct drbd_state *s)
 {
         return s->frozen && s->link != DRBD_LINKED ? fail_writes(s) : do_it(DRBD_SECONDARY);
 }
 
-/* K2: a copy that was away may lack what it had confirmed and not yet written. When it comes back, DRBD lets an owner
- * that waits for it go on at once, though the cluster still counts on it. So it comes back when that is over. */
+/* Returns true if the replica must not reconnect yet (K2). A replica that was down may lack writes that it
+ * had confirmed but not yet stored. If it reconnected, DRBD would at once resume a primary that is waiting
+ * for it, although the cluster still considers the replica synchronous. The replica therefore reconnects only
+ * after it has been removed from the synchronous set. */
 static bool stays_away(const struct drbd_state *s, const struct drbd_wish *w)
 {
         return w->counted && s->link == DRBD_ALONE && s->disk != DRBD_UP_TO_DATE;
@@ -94,7 +99,8 @@ static struct drbd_plan follow(const struct drbd_state *s, const struct drbd_wis
         if (s->primary)
                 return give(s);
         if (s->disk ==
-            DRBD_NO_DISK) /* it is attached anew with the next start, and only so after a DRBD_DETACH */
+            /* The next start attaches the disk again, which is the only way to undo DRBD_DETACH. */
+            DRBD_NO_DISK)
                 return do_it(DRBD_DOWN);
         if (stays_away(s, w))
                 return wait_for(

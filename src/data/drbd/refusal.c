@@ -1,5 +1,5 @@
-/* refusal.c - why DRBD has refused a connection. DRBD gives the reason only in the kernel log; its state is the same as
- * after a network failure. */
+/* Finds out why DRBD has refused a connection. DRBD gives the reason only in the kernel log; the state of the
+ * device is the same as after a network failure. */
 #include "data/drbd/drbd.h"
 
 #include "base/text.h"
@@ -9,9 +9,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#define RECORD_MAX  8192  /* of the kernel log */
-#define RECORDS_MAX 2000  /* read in one turn */
-#define VALID_MS    60000 /* a refusal that is not repeated has ended */
+#define RECORD_MAX  8192  /* Maximum size of a kernel log record. */
+#define RECORDS_MAX 2000  /* Records read per loop iteration. */
+#define VALID_MS    60000 /* A refusal is forgotten unless it is repeated within this time. */
 
 static const struct {
         const char *logged, *cause, *remedy;
@@ -51,7 +51,7 @@ static void read_log(struct drbd_refusal *r, const char *resource, unsigned mino
         for (int i = 0; r->log != -1 && i < RECORDS_MAX; i++) {
                 ssize_t n = read(r->log, record, RECORD_MAX);
 
-                if (n == -1 && errno == EPIPE) /* older records were overwritten */
+                if (n == -1 && errno == EPIPE) /* Older records were overwritten. */
                         continue;
                 if (n <= 0)
                         return;

@@ -1,4 +1,5 @@
-/* setup.c - what there is of DRBD on this machine, and the files that tell it of the device. */
+/* Finds the DRBD module and programs on this node, and writes the configuration files of the device. Runs
+ * once when haven-data starts. */
 #include "data/drbd/drbd.h"
 
 #include "agent/run.h"
@@ -17,7 +18,7 @@
 #include <unistd.h>
 
 #define FILES    "/etc/drbd.d"
-#define LIMIT_MS 3000 /* of a program that answers at once, on a busy machine */
+#define LIMIT_MS 3000 /* Timeout for a short-lived program; allows for a busy machine. */
 
 static int fail(struct data *d, const char *format, ...) __attribute__((format(printf, 2, 3)));
 static int fail(struct data *d, const char *format, ...)
@@ -32,7 +33,6 @@ static int fail(struct data *d, const char *format, ...)
         return -1;
 }
 
-/* A program of the system that answers at once. Its exit status; -1: it did not end. */
 int drbd_run(char *const argv[], char said[static DRBD_SAID])
 {
         static char *environment[] = {"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C", NULL};
@@ -58,7 +58,8 @@ static bool find_program(const struct data_settings *s, const char *name, char p
         return false;
 }
 
-/* The kernel's, of which the first number matters. 0: it has none. */
+/* Returns the major version of the DRBD kernel module, loading the module if necessary. Returns 0 if it is
+ * unavailable. */
 static unsigned find_version(void)
 {
         char said[DRBD_SAID], *modprobe[] = {"/sbin/modprobe", "drbd", NULL};
@@ -75,7 +76,8 @@ static unsigned find_version(void)
         return version;
 }
 
-/* One that has left the group is named as long as it is waited for: whoever comes after it stands behind it. */
+/* Chooses the last other node in the list as the peer. A node that was removed from the group stays in the
+ * list while the primary still waits for it, and its replacement is listed after it. */
 static void find_peer(const struct data *d, struct drbd_setup *m)
 {
         m->peer = DATA_NOBODY;
@@ -84,7 +86,8 @@ static void find_peer(const struct data *d, struct drbd_setup *m)
                         m->peer = i;
 }
 
-/* Somebody else's device of the same name is left alone. */
+/* Writes the resource file if its contents have changed. Refuses to overwrite a file that haven did not
+ * write. */
 static int write_resource(struct data *d, struct drbd_setup *m, const struct drbd_file *file)
 {
         char text[DRBD_FILE_MAX], there[DRBD_FILE_MAX], path[DATA_PATH];
@@ -113,8 +116,9 @@ static int write_resource(struct data *d, struct drbd_setup *m, const struct drb
         return 0;
 }
 
-/* For what we call, and the kernel calls after it: DRBD's general file may have its programs ask a server in the
- * internet first. */
+/* Writes a private drbd.conf for the commands that haven runs and for the handlers that the kernel runs
+ * later. With the system-wide file, DRBD's programs might first contact a server on the internet
+ * (usage-count). */
 static int write_config(struct data *d, struct drbd_setup *m)
 {
         char text[DATA_PATH];
@@ -127,7 +131,8 @@ static int write_config(struct data *d, struct drbd_setup *m)
         return r == 0 ? 0 : fail(d, "cannot write %s: %s", m->config, data_error_text(-r));
 }
 
-/* One of its own: DRBD's programs have it among their arguments, which all users of the machine can see. */
+/* Length in bytes of DRBD's shared secret. DRBD gets its own derived secret, because its programs pass the
+ * secret on the command line, where all local users can see it. */
 #define SECRET 20
 static void make_secret(const struct data_settings *s, char text[static 2 * SECRET + 1])
 {
@@ -166,8 +171,8 @@ static int write_files(struct data *d, struct drbd_setup *m)
         return write_resource(d, m, &file) != 0 || write_config(d, m) != 0 ? -1 : 0;
 }
 
-/* DRBD's programs would take the old disk away from under those who use it. What the kernel has stays as it is, whatever
- * the file of today says, until the device was down. */
+/* Keeps the device and disk of the existing resource file while that device is up, even if haven.conf
+ * specifies others. Otherwise drbdadm would detach the old disk while it is in use. */
 static void leave_what_is_up(struct data *d, struct drbd_setup *m)
 {
         char text[DRBD_FILE_MAX + 1], path[DATA_PATH + 16], device[DATA_PATH], disk[DATA_PATH];
@@ -195,7 +200,8 @@ int drbd_set_up(struct data *d, struct drbd_setup *m)
         text_copy(m->device, sizeof(m->device), d->settings.data);
         leave_what_is_up(d, m);
         m->minor = (unsigned)strtoul(m->device + strcspn(m->device, "0123456789"), NULL, 10);
-        /* a disk has no room for a mark, which lies beside the memory: its own numbers are what travels with the data */
+        /* A raw disk has no place for the marker file, so the marker is stored next to the state file. DRBD's
+         * generation identifiers identify the data itself. */
         text_copy(d->settings.data, sizeof(d->settings.data), d->settings.memory);
         *strrchr(d->settings.data, '/') = '\0';
         text_format(m->socket, sizeof(m->socket), "%s/ask", d->settings.data);

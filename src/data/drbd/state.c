@@ -1,4 +1,4 @@
-/* state.c - what DRBD's programs say of a device, as values. */
+/* Parses the state of a DRBD device from the output of DRBD's programs and from /proc/drbd. */
 #include "data/drbd/drbd.h"
 
 #include "base/text.h"
@@ -10,8 +10,8 @@
 #define LINE  1024
 #define VALUE 64
 
-/* "exists connection name:shop peer-node-id:0 conn-name:beta connection:Connected role:Secondary": what stands behind
- * " KEY:". */
+/* Returns the value that follows " KEY:" in a line such as "exists connection name:shop peer-node-id:0
+ * conn-name:beta connection:Connected role:Secondary", or "" if the key is missing. */
 static const char *value(const char *line, const char *key, char to[static VALUE])
 {
         size_t n = strlen(key);
@@ -90,7 +90,8 @@ void drbd_state_read(const char *text, struct drbd_state *ret_state)
         }
 }
 
-/* All that comes after the handshake, a copy under way included, is a connection. */
+/* Classifies a connection state of DRBD 8.4. Every state after the handshake, including resynchronization,
+ * counts as connected. */
 static enum drbd_link link_named(const char *name)
 {
         static const char *const seeking[] = {"Disconnecting", "Unconnected",    "Timeout",
@@ -103,8 +104,8 @@ static enum drbd_link link_named(const char *name)
         return strcmp(name, "StandAlone") == 0 ? DRBD_ALONE : DRBD_LINKED;
 }
 
-/* " 0: cs:Connected ro:Primary/Secondary ds:UpToDate/UpToDate C r-----", and numbers on the next line. The protocol is
- * missing where there is no connection to be. */
+/* A device's line looks like " 0: cs:Connected ro:Primary/Secondary ds:UpToDate/UpToDate C r-----", and the
+ * next line has the counters. The protocol letter is missing if no connection is configured. */
 void drbd_state_read_kernel(const char *text, unsigned minor, struct drbd_state *ret_state)
 {
         char line[LINE], link[VALUE], role[VALUE], peer[VALUE], disk[VALUE], peer_disk[VALUE];
@@ -141,7 +142,8 @@ bool drbd_generations_read(const char *text, uint64_t ret_generation[static DRBD
                 if (strspn(text, "0123456789ABCDEFabcdef") != 16 || text[16] != ':')
                         return false;
                 ret_generation[i] =
-                        strtoull(text, &end, 16) & ~UINT64_C(1); /* that one: it was being written */
+                        /* The lowest bit only shows that the device was primary. */
+                        strtoull(text, &end, 16) & ~UINT64_C(1);
                 text = end + 1;
         }
         return true;

@@ -1,4 +1,5 @@
-/* volume.c - whether a disk is a logical volume, and what room there is for a snapshot of it. */
+/* Determines whether a DRBD backing disk is an LVM logical volume, and how much space a snapshot of it
+ * needs. */
 #include "data/drbd/drbd.h"
 
 #include <inttypes.h>
@@ -6,9 +7,9 @@
 #include <string.h>
 #include <sys/sysmacros.h>
 
-#define SPARE (16U << 20) /* of any size: LVM's own numbers, and whole pieces */
+#define SPARE (16U << 20) /* Added to every snapshot for LVM's metadata and for rounding to extents. */
 
-/* The kernel says who has made a mapped disk. */
+/* The prefix of a device mapper UUID identifies the subsystem that created the device. */
 bool drbd_volume_find(const char *disk, struct stat *ret_at)
 {
         char path[64], text[8] = "";

@@ -1,8 +1,9 @@
-/* accounts.c - the accounts of a node are admitted only from that node. Statements contain the hash of the password,
- * never the password itself.
+/* Creates and repairs haven's MariaDB accounts. The accounts of a node can log in only from that node. SQL
+ * statements contain the hash of the password, never the password itself.
  *
- * Earlier releases create, lock and unlock only accounts with the host '%', and the server would prefer a restricted account
- * to these. So accounts with that host are kept until all nodes are known to work without them. */
+ * Earlier releases create, lock and unlock only accounts with the host '%', and the server would prefer a
+ * restricted account to these. Accounts with the host '%' are therefore kept until all nodes are known to
+ * work without them. */
 #include "data/mariadb/accounts.h"
 #include "data/mariadb/hash.h"
 #include "data/mariadb/mariadb.h"
@@ -12,8 +13,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define CHECK_MS   3000
-#define NAMED_MS   5000 /* a refusal for an outdated password ends sooner */
+#define CHECK_MS 3000
+/* Delay before admitting a host name. A refusal for an outdated password ends sooner. */
+#define NAMED_MS   5000
 #define UNBLOCK_MS 20000
 #define HOSTS_MAX  2
 
@@ -71,7 +73,7 @@ static MYSQL_RES *read_accounts(struct data *d)
                 d->settings.user);
 }
 
-/* With `host` NULL, finds an unlocked account of that user. */
+/* Returns the row of `user`@`host`, or NULL. If `host` is NULL, returns any unlocked account of the user. */
 static MYSQL_ROW find(MYSQL_RES *existing, const char *user, const char *host)
 {
         MYSQL_ROW row;
@@ -96,7 +98,8 @@ static bool is_intact(const struct pass *p, const struct account *a, MYSQL_ROW r
                 (row[COLUMN_UNLOCKED][0] == '1' && atoi(row[COLUMN_TABLES]) >= 1 + (m->recovery[0] != '\0')));
 }
 
-/* A dump creates the table first and fills it afterwards. A row that is added in between can make the restore fail. */
+/* Returns false if the account table is empty, as it is while a dump is being restored. A dump creates the
+ * table first and fills it afterwards, and a row that is added in between can make the restore fail. */
 static bool begin_changes(struct pass *p)
 {
         struct maria *m = maria_of(p->d);
@@ -114,8 +117,9 @@ static bool begin_changes(struct pass *p)
         return p->changed;
 }
 
-/* A server with a password validation plugin refuses hashes in CREATE USER. The password itself cannot be adapted to
- * the policy of one server, because all nodes derive the same password from the cluster key. */
+/* Creates an account. A server with a password validation plugin refuses hashes in CREATE USER, so the
+ * fallback writes the grant table directly. The password cannot be adapted to the policy of one server,
+ * because all nodes derive the same password from the cluster key. */
 static bool create_user(const struct pass *p, const char *user, const char *host, bool locked)
 {
         struct maria *m = maria_of(p->d);
@@ -167,7 +171,7 @@ static bool is_needed(const struct data *d, MYSQL_ROW row)
         return false;
 }
 
-/* These belong to former nodes, or to an earlier release, which admitted them from any host. */
+/* Drops the accounts of former nodes, and the accounts that an earlier release created for any host. */
 static bool drop_unneeded(struct pass *p)
 {
         char user[3 * MARIA_HOST], host[3 * MARIA_HOST];
@@ -181,7 +185,8 @@ static bool drop_unneeded(struct pass *p)
         return true;
 }
 
-/* The open session keeps its privileges. Without the account, the next connection would need a restart of the server. */
+/* Recreates haven-data's own account if it was dropped. The open session keeps its privileges, but without
+ * the account the next connection would require a restart of the server. */
 static bool restore_own_account(struct pass *p)
 {
         struct maria *m = maria_of(p->d);
@@ -261,7 +266,8 @@ bool maria_make_accounts(struct data *d)
                correct_accounts(d, false, &created);
 }
 
-/* A node that has just disconnected holds no lock at all, and must not be taken for one of an earlier release. */
+/* A node that has just disconnected holds no lock at all, and must not be mistaken for a node of an earlier
+ * release. */
 bool maria_accounts_prepare_copy(struct data *d, uint8_t node)
 {
         struct maria *m = maria_of(d);
@@ -298,7 +304,8 @@ static bool repair_now(struct data *d)
         return good;
 }
 
-/* A node asks twice per second. An idle session can be left over from before the node lost power. */
+/* Returns true if a node that should be polling this server has no active session. A node polls twice per
+ * second. An idle session does not count, because it can be left over from before the node lost power. */
 static bool expected_node_is_missing(struct data *d)
 {
         struct maria *m = maria_of(d);
@@ -318,8 +325,9 @@ static bool expected_node_is_missing(struct data *d)
         return false;
 }
 
-/* With a low max_connect_errors, a few interrupted handshakes lock a node out permanently. The server neither lists the
- * blocked hosts nor unblocks a single one. */
+/* Unblocks all hosts if a node may have been blocked. With a low max_connect_errors, a few interrupted
+ * handshakes lock a node out permanently. The server can neither list the blocked hosts nor unblock a single
+ * one. */
 static void unblock_nodes(struct data *d)
 {
         struct maria *m = maria_of(d);
@@ -366,7 +374,8 @@ bool maria_accounts_admit(struct data *d, uint8_t node)
         return node == DATA_NOBODY || set_lock(d, node, "unlock");
 }
 
-/* In every language, the message has 'USER'@'HOST' or 'HOST'. The connecting server adds a prefix of its own. */
+/* Extracts the client's host from an error message. In every language, the message contains 'USER'@'HOST' or
+ * 'HOST'. The connecting server adds its own prefix. */
 static bool parse_host(unsigned code, const char *message, char host[static MARIA_HOST])
 {
         const char *at = strstr(message, "message: "), *before = code == ACCESS_DENIED ? "'@'" : "'";
@@ -374,7 +383,7 @@ static bool parse_host(unsigned code, const char *message, char host[static MARI
         if (at == NULL || (at = strstr(at, before)) == NULL)
                 return false;
         at += strlen(before);
-        size_t n = strspn(at, "abcdefghijklmnopqrstuvwxyz0123456789.:-"); /* no wildcards */
+        size_t n = strspn(at, "abcdefghijklmnopqrstuvwxyz0123456789.:-"); /* Excludes wildcards. */
         return n > 0 && at[n] == '\'' && text_format(host, MARIA_HOST, "%.*s", (int)n, at) == n;
 }
 
@@ -387,7 +396,8 @@ void maria_accounts_refused(struct data *d, uint8_t node, unsigned code, const c
         char host[MARIA_HOST];
         struct ip ip;
 
-        if (code == HOST_BLOCKED) /* max_connect_errors, for example after many TCP health checks */
+        /* Caused by max_connect_errors, for example after many TCP health checks. */
+        if (code == HOST_BLOCKED)
                 maria_do(m, "flush local hosts");
         if ((code != ACCESS_DENIED && code != HOST_NOT_ALLOWED) || !parse_host(code, message, host) ||
             strcmp(host, d->settings.node[node].address) == 0 || strcmp(host, source->host) == 0 ||
@@ -404,5 +414,5 @@ void maria_accounts_refused(struct data *d, uint8_t node, unsigned code, const c
                 d,
                 "node %s connects for replication from an unexpected address, %s; haven now lets that node's database accounts log in from this address too",
                 d->settings.node[node].name, host);
-        maria_make_accounts(d); /* after a failure, maria_accounts_repair() tries again */
+        maria_make_accounts(d); /* After a failure, maria_accounts_repair() tries again. */
 }

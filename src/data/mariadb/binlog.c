@@ -1,9 +1,9 @@
-/* binlog.c - of a binary log, only the ends of its transactions are of interest here.
+/* A minimal parser for MariaDB's binary log, which mainly extracts the GTIDs of the transactions.
  *
- * A file begins with four bytes, then come events: time (4 bytes), type (1), server (4), length with this
- * head (4), end position (4), flags (2), then what the type brings; numbers are little-endian. The first
- * event says in its flags whether the file is in use, the second lists the last transaction of each domain
- * before it. */
+ * A file begins with a 4-byte magic number, followed by events. Each event has a header of timestamp (4
+ * bytes), type (1), server ID (4), length including the header (4), end position (4) and flags (2), followed
+ * by a body that depends on the type. Numbers are little-endian. The flags of the first event show whether
+ * the file is in use. The second event lists the last transaction of each domain that precedes the file. */
 #include "data/mariadb/binlog.h"
 
 #include "base/text.h"
@@ -25,9 +25,9 @@
 #define TYPE_FORMAT     15
 #define TYPE_GTID       162
 #define TYPE_GTID_LIST  163
-#define TYPE_ENCRYPTION 164 /* all that follows is sealed */
+#define TYPE_ENCRYPTION 164 /* All following events are encrypted. */
 #define MAGIC           4
-#define LIST_COUNT_MASK 0x0fffffff /* the rest are flags */
+#define LIST_COUNT_MASK 0x0fffffff /* The remaining bits are flags. */
 
 static uint64_t number(const uint8_t *at, unsigned bytes)
 {
@@ -65,7 +65,7 @@ int binlog_newest(const char *index, const char *base, char ret_path[static BINL
         return 0;
 }
 
-/* The transactions of one replication domain since the last one that the other server has. */
+/* The transactions of one replication domain that follow the last transaction that the other server has. */
 struct domain_surplus {
         uint32_t domain;
         off_t from;
@@ -76,13 +76,16 @@ struct reader {
         FILE *file;
         struct binlog_end end;
         off_t at, header;
-        const char *history; /* NULL: the surplus is not of interest */
+        /* gtid_binlog_state of the other server; NULL if only the end position is needed. */
+        const char *history;
         struct domain_surplus surplus[GTID_DOMAINS_MAX];
         size_t domains;
-        struct domain_surplus *current; /* of the transaction being read; NULL: the other server has it */
+        /* Domain of the transaction being read; NULL if the other server has the transaction. */
+        struct domain_surplus *current;
 };
 
-/* There is room, because the domain is in r->end.end. */
+/* Returns the entry for `domain`, adding one if necessary. The array cannot overflow, because the domain was
+ * already added to r->end.end, which has the same capacity. */
 static struct domain_surplus *surplus_of(struct reader *r, uint32_t domain)
 {
         for (size_t i = 0; i < r->domains; i++)
@@ -105,7 +108,8 @@ static int read_gtid(struct reader *r, uint32_t server, uint32_t size)
         if (r->history == NULL)
                 return 0;
         r->current = surplus_of(r, g.domain);
-        if (gtid_history_has(r->history, g)) { /* then it has all earlier ones of the domain as well */
+        /* The other server then also has all earlier transactions of the domain. */
+        if (gtid_history_has(r->history, g)) {
                 *r->current = (struct domain_surplus){.domain = g.domain};
                 r->current = NULL;
         } else if (r->current->from == 0) {
@@ -135,8 +139,9 @@ static int read_gtid_list(struct reader *r, uint32_t size)
         return 0;
 }
 
-/* A query event has 13 fixed bytes, then status variables, the name of the database with a NUL, and the
- * statement. Byte 8 is the length of the name; bytes 11 and 12 are the length of the variables. */
+/* Returns true if a query event holds FLUSH, ANALYZE TABLE or OPTIMIZE TABLE. The event has 13 fixed bytes,
+ * then status variables, the NUL-terminated database name, and the statement. Byte 8 is the length of the
+ * name; bytes 11 and 12 are the length of the variables. */
 static bool is_maintenance_statement(FILE *file, uint32_t size)
 {
         static const char *const commands[] = {"flush ", "analyze table ", "optimize table "};
@@ -190,7 +195,7 @@ static int read_events(struct reader *r)
 
                 if ((r->at == MAGIC && head[4] != TYPE_FORMAT) || head[4] == TYPE_ENCRYPTION)
                         return -EBADMSG;
-                /* a crash may leave half an event at the end: the server cuts it off */
+                /* A crash can leave a partial event at the end, which the server truncates. */
                 if (length < HEAD || r->at + length > st.st_size)
                         break;
                 int e = read_event(r, head, length - HEAD);
@@ -209,7 +214,7 @@ static int read_file(const char *path, struct reader *r)
         r->file = fopen(path, "re");
         if (r->file == NULL)
                 return -errno;
-        setvbuf(r->file, NULL, _IOFBF, 1 << 20); /* seeks within it cost no reading */
+        setvbuf(r->file, NULL, _IOFBF, 1 << 20); /* Seeks within the buffer need no disk reads. */
         int e = read_events(r);
         fclose(r->file);
         return e;
@@ -272,7 +277,8 @@ int binlog_save_surplus(const char *path, const struct binlog_surplus *surplus, 
         return r;
 }
 
-/* The length of an event is readable in an encrypted file, too. Negative if it cannot be read. */
+/* Returns the length of the event at `offset`, or -1 if it cannot be read. The length is readable even in an
+ * encrypted file. */
 static off_t event_length(int fd, off_t offset)
 {
         uint8_t head[HEAD];

@@ -1,13 +1,15 @@
-/* clone.c - a follower's data becomes a copy of the owner's.
+/* Replaces a replica's data with a full copy of the primary's. Contains both the replica's and the primary's
+ * side.
  *
- * The follower's server is down, so the port that the others reach it by is free: haven-data-copy listens
- * there, and a lock at the owner's server (peer.c) says so. The owner's haven-data has mariabackup
- * read the running server, and sends what it gives, sealed with the secret that both have. Neither needs a
- * login on the other machine, nor another port.
+ * The replica's server is stopped, so its port is free. haven-data-copy listens on that port, and the replica
+ * announces this by taking a user lock on the primary (peer.c). The primary's haven-data then runs
+ * mariabackup against the running server and sends the output, encrypted and authenticated with the shared
+ * secret. Neither side needs a login on the other machine or an additional port.
  *
- * The copy grows in DATA/.haven/new; then all that was in DATA goes to DATA/.haven/before (or found-TIME, if
- * it was never of this group), and the copy takes its place. A word on the disk says which of these is under
- * way, so that both can be gone on with after a crash. */
+ * The copy is received into DATA/.haven/new. The previous contents of DATA are then moved to
+ * DATA/.haven/before (or to found-TIME, if they never belonged to this group), and the copy is moved into
+ * DATA. The file DATA/.haven/replace records which move is in progress, so that it can be resumed after a
+ * crash. */
 #include "data/mariadb/copy.h"
 #include "data/mariadb/files.h"
 #include "data/mariadb/mariadb.h"
@@ -28,11 +30,11 @@
 #include <unistd.h>
 
 #define POSITION    "xtrabackup_binlog_info"
-#define POSITION_11 "mariadb_backup_binlog_info" /* of release 11.1 and later */
+#define POSITION_11 "mariadb_backup_binlog_info" /* Name used by MariaDB 11.1 and later. */
 #define CLONES_MOST 3
 #define CLONES_MS   (30 * 60 * 1000)
 
-/* Everything but what is ours and what belongs to the file system. */
+/* Moves all entries of `from` to `to`, except haven's own directory and lost+found. */
 static int move_all(const char *from, const char *to)
 {
         char old[MARIA_PATH], new[MARIA_PATH];
@@ -56,7 +58,8 @@ static int move_all(const char *from, const char *to)
         return r;
 }
 
-/* The words: "out NAME", what was there leaves for DATA/.haven/NAME; "in", the copy comes. */
+/* Carries out the moves that the file "replace" describes. "out NAME" means that the previous data is being
+ * moved to DATA/.haven/NAME. "in" means that the copy is being moved into DATA. */
 static int replace_data(struct data *d)
 {
         const struct data_settings *s = &d->settings;
@@ -128,7 +131,7 @@ bool maria_clone_position(const struct data_settings *s, struct gtid_set *ret_po
         if (file_read(path, text, sizeof(text) - 1) <= 0)
                 return false;
         text[strcspn(text, "\r\n")] = '\0';
-        char *tab = strrchr(text, '\t'); /* file, place, GTIDs */
+        char *tab = strrchr(text, '\t'); /* The fields are file, offset and GTIDs. */
         return tab != NULL && gtid_set_read(tab + 1, ret_position);
 }
 
@@ -152,11 +155,12 @@ void maria_clone_settled(const struct data_settings *s)
                 text_format(path, sizeof(path), "%s/%s", s->data, files[i]);
                 unlink(path);
         }
-        /* if the file reappeared after a power failure, the server would be reset to that position again */
+        /* If the position file reappeared after a power failure, the server would be reset to that position
+         * again. */
         (void)files_sync_directory(s->data);
 }
 
-/* --- the follower's side --- */
+/* The replica's side. */
 
 struct helper {
         char program[DATA_PATH], mbstream[DATA_PATH], mariabackup[DATA_PATH], secret[64];
@@ -203,7 +207,7 @@ static int start_receiving(struct data *d)
         return r;
 }
 
-/* Returns `line`. */
+/* Copies the last line of `said` to `line`, and returns `line`. */
 static const char *last_line(const char *said, char line[static DATA_TEXT])
 {
         size_t end = strlen(said);
@@ -217,7 +221,8 @@ static const char *last_line(const char *said, char line[static DATA_TEXT])
         return line;
 }
 
-/* The last line of a failed job, followed by the error message of mariabackup if there is one. Returns `line`. */
+/* Copies the last line of a failed job's output to `line`, followed by mariabackup's error message if there
+ * is one. Returns `line`. */
 static const char *failure_of(const char *said, char line[static DATA_TEXT])
 {
         static const char *const signs[] = {"FATAL ERROR: ", "[ERROR] ", "Failed to ", "Error: ", "error: "};
@@ -231,8 +236,10 @@ static const char *failure_of(const char *said, char line[static DATA_TEXT])
         return line;
 }
 
-/* A follower that does not know where its copy ends would execute all that the owner ever wrote once more. The copy alone gets
- * the name that is read: in older data the newer one may lie, of a copy that was made long ago. */
+/* Returns true if the received copy has a position file, which is renamed to POSITION if necessary. Without
+ * the position, the replica would apply all of the primary's transactions again. Only the file in the new
+ * copy is renamed, because existing data may contain a POSITION_11 file from a copy that was made long
+ * ago. */
 static bool has_position(const struct data_settings *s)
 {
         char new[MARIA_PATH], name[MARIA_PATH], name_11[MARIA_PATH];
@@ -244,7 +251,7 @@ static bool has_position(const struct data_settings *s)
         return access(name, F_OK) == 0;
 }
 
-/* "FILE<tab>PLACE<tab>GTIDs" */
+/* Reads the position file of the received copy, whose format is "FILE<tab>OFFSET<tab>GTIDS". */
 static bool read_end(struct data *d)
 {
         struct maria *m = maria_of(d);
@@ -262,8 +269,10 @@ static bool read_end(struct data *d)
         return text_copy(m->end.file, sizeof(m->end.file), text);
 }
 
-/* mariabackup takes the last write under the server's present number for the last one. Who is connected since before that number
- * writes under an older one: it would be executed here once more. So the owner is asked, by the place in its binary log. */
+/* Asks the primary for the GTID position that corresponds to the copy's binary log offset. The GTIDs from
+ * mariabackup can be too old, because it considers only transactions with the current server_id. A session
+ * that connected before server_id was changed still writes with the old ID, and its transactions would be
+ * applied twice. */
 static enum data_step learn_end(struct data *d)
 {
         struct maria *m = maria_of(d);
@@ -301,7 +310,7 @@ static enum data_step learn_end(struct data *d)
         return r == 0 ? DATA_DONE : DATA_FAILED;
 }
 
-/* Since when the program is here that makes a copy ready. */
+/* Returns the change time of the mariabackup executable, which shows when it was installed. */
 static struct timespec program_since(struct data *d)
 {
         struct stat st = {0};
@@ -323,7 +332,8 @@ static void remember_too_new(struct data *d)
                    m->too_new.why);
 }
 
-/* All data would come once more for nothing, until the programs here are others, or the owner is. */
+/* Returns true if the last copy was too new for the local MariaDB release. Another transfer would be useless
+ * until mariabackup is upgraded or the primary changes. */
 static bool is_too_new(struct data *d)
 {
         struct maria *m = maria_of(d);
@@ -366,7 +376,7 @@ static enum data_step finish(struct data *d)
         if (!good)
                 return DATA_FAILED;
         bool empty = maria_data_is(&d->settings, line) == MARIA_NONE;
-        /* what was never a copy of this group's data is somebody's: no later copy takes its place */
+        /* Data that never belonged to this group gets a unique name, so that no later copy deletes it. */
         if (!empty && !maria_data_belongs(&d->settings))
                 text_format(name, sizeof(name), "found-%llu", (unsigned long long)time(NULL));
         if (maria_take_new(d, name) != 0)
@@ -393,7 +403,8 @@ static enum data_step finish(struct data *d)
         return DATA_AGAIN;
 }
 
-/* Before anything is taken away: what is here counts for nothing until it is complete again (K7). */
+/* Starts a full copy. The data is invalidated before anything is removed, and stays invalid until the replica
+ * has caught up again (K7). */
 static enum data_step begin(struct data *d, const char *why)
 {
         struct maria *m = maria_of(d);
@@ -458,7 +469,7 @@ enum data_step maria_clone(struct data *d, const char *why)
                 return begin(d, why);
         if (m->now.pid > 0)
                 return maria_end(d);
-        m->since = 0; /* it was ended, and has not failed to start */
+        m->since = 0; /* The server was stopped on purpose; this is not a failed start. */
         if (is_too_new(d))
                 return DATA_FAILED;
         if (!m->peer[d->want.owner].leads)
@@ -467,10 +478,11 @@ enum data_step maria_clone(struct data *d, const char *why)
         return start_receiving(d) == 0 ? DATA_AGAIN : DATA_FAILED;
 }
 
-/* --- the owner's side --- */
+/* The primary's side. */
 
-/* The groups [client] and [mariabackup] are meant for the administrator's own programs. Their options could direct
- * mariabackup to another server, compress the copy or leave databases out of it. */
+/* Writes an option file for mariabackup that contains only the server's options. The groups [client] and
+ * [mariabackup] are meant for the administrator's own programs. Their options could direct mariabackup to
+ * another server, compress the copy or omit databases from it. */
 static bool choose_backup_options(struct data *d, char option[static MARIA_PATH])
 {
         struct maria *m = maria_of(d);
@@ -505,7 +517,7 @@ void maria_give_copies(struct data *d)
                                 d,
                                 "could not send a copy of the data to a replica: %s; the replica will ask for the copy again",
                                 failure_of(d->job.said, line));
-                /* who has it lets go of the lock a moment later */
+                /* A replica that has received its copy releases the lock only a moment later. */
                 m->give_next = data_now_ms() + (d->job.status == 0 ? 5000 : 1000);
                 data_job_clear(d);
         }

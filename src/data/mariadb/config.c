@@ -1,3 +1,4 @@
+/* Parses and filters MariaDB's option files for haven-data, by running my_print_defaults. */
 #include "data/mariadb/config.h"
 
 #include "agent/run.h"
@@ -15,7 +16,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define OPTION_MOST 8192 /* twice the longest line of an option file */
+#define OPTION_MOST 8192 /* Twice the longest line of an option file. */
 
 static const char *const printer[] = {"my_print_defaults", NULL};
 
@@ -44,7 +45,9 @@ bool maria_program(const struct data_settings *s, const char *const names[], cha
         return false;
 }
 
-/* "--log_bin=x" and "--log-bin=x" are one; "loose" means that a server may not know it. */
+/* Returns the value if `line` sets the option `key`, or else NULL. Underscores in the name are equivalent to
+ * hyphens, and are replaced in place. The prefix "loose-", which marks an option that the server may not
+ * know, is ignored. */
 static const char *value_of(char *line, const char *key)
 {
         char *at = line + (strncmp(line, "--", 2) == 0 ? 2 : 0);
@@ -82,7 +85,7 @@ static bool is_within(const char *path, const char *directory)
         return path[0] != '/' || (strncmp(path, directory, n) == 0 && (path[n] == '/' || path[n] == '\0'));
 }
 
-/* These two are no databases that anybody writes into. */
+/* Returns false for the two system databases that clients never write to. */
 static bool is_written(const char *database)
 {
         return strcasecmp(database, "information_schema") != 0 &&
@@ -93,12 +96,14 @@ struct reading {
         const struct data_settings *s;
         struct maria_config *config;
         char socket[DATA_PATH], data[DATA_PATH];
-        FILE *filtered; /* receives the options that are not omitted; NULL: nothing does */
+        FILE *filtered; /* Receives the options that are not omitted; may be NULL. */
         bool omitted;
-        struct maria_file_options *list; /* receives all options; NULL: nothing does, or memory ran out */
+        /* Receives all options; NULL if they are not needed or memory ran out. */
+        struct maria_file_options *list;
 };
 
-/* The server accepts any unambiguous prefix of an option's name. value_of() has normalized the line. */
+/* Like value_of(), but also accepts abbreviations down to `shortest`, because the server accepts any
+ * unambiguous prefix of an option's name. */
 static const char *abbreviated_value_of(char *line, const char *key, const char *shortest)
 {
         char name[64];
@@ -112,7 +117,8 @@ static const char *abbreviated_value_of(char *line, const char *key, const char 
         return value;
 }
 
-/* Options that make replication incomplete or a commit less durable, and that a later option cannot cancel. */
+/* Returns true for an option that makes replication incomplete or commits less durable, and that a later
+ * option cannot cancel. */
 static bool must_be_omitted(struct maria_config *c, char *line)
 {
         static const char *const filters[][2] = {{"binlog-do-db", "binlog-do"},
@@ -150,7 +156,8 @@ static void write_option(FILE *to, const char *line)
         fputc('\n', to);
 }
 
-/* The server takes everything from the first dot of a file name on as its extension. */
+/* Returns the extension of a path. The server treats everything from the first dot of the file name as the
+ * extension. */
 static char *extension_of(char *path)
 {
         char *name = strrchr(path, '/') + 1;
@@ -158,8 +165,8 @@ static char *extension_of(char *path)
         return name + strcspn(name, ".");
 }
 
-/* Derives the names as the server does. Both are passed on its command line, so they cannot differ from the
- * names that it uses. */
+/* Derives the names of the binary log and its index as the server does. Both are passed on the command line,
+ * so they cannot differ from the names that the server uses. */
 static void complete_log_names(struct maria_config *c)
 {
         *extension_of(c->log_bin) = '\0';
@@ -170,7 +177,7 @@ static void complete_log_names(struct maria_config *c)
                           ".index");
 }
 
-/* must_be_omitted() has normalized the line. */
+/* Appends an option to r->list. must_be_omitted() has already normalized the line. */
 static void list_option(struct reading *r, const char *line, bool omitted)
 {
         static const char *const filters[] = {"replicate-do-", "replicate-ignore-", "replicate-wild-"};
@@ -243,8 +250,8 @@ static void take_line(struct reading *r, char *line)
                         text_format(c->outside, sizeof(c->outside), "%s = %s", places[i], value);
 }
 
-/* The socket that local programs know, if the files are those of this data; a second server on the machine
- * has its own. */
+/* Chooses the socket that local clients expect, if the option files describe this data directory. A second
+ * server on the same machine gets a socket in its data directory. */
 static int choose_socket(struct reading *r, char why[static DATA_TEXT])
 {
         static const char usual[] = "/run/mysqld/mysqld.sock";
@@ -256,7 +263,7 @@ static int choose_socket(struct reading *r, char why[static DATA_TEXT])
         char *slash = strrchr(directory, '/');
         if (slash != NULL)
                 *slash = '\0';
-        bool same = strcmp(data, r->s->data) == 0 || /* a new replica might not have the directory yet */
+        bool same = strcmp(data, r->s->data) == 0 || /* A new replica might not have the directory yet. */
                     (realpath(data, there) != NULL && realpath(r->s->data, here) != NULL &&
                      strcmp(here, there) == 0);
         if (same && slash != NULL && access(directory, W_OK | X_OK) == 0 &&
@@ -273,7 +280,7 @@ static int choose_socket(struct reading *r, char why[static DATA_TEXT])
         return 0;
 }
 
-/* Starts the program that prints the options; its output, or a negative errno. */
+/* Starts my_print_defaults. Returns a descriptor from which to read its output, or a negative errno. */
 static int ask_options(const char *program, const char *file, bool errors, pid_t *ret_pid)
 {
         char option[DATA_PATH + 32];
@@ -318,7 +325,7 @@ static int read_options(struct reading *r, const char *program, char why[static 
                         if (option[0] != '\0')
                                 take_line(r, option);
                         text_copy(option, sizeof(option), line);
-                } else if (option[0] != '\0' && r->filtered != NULL) { /* the value contains a newline */
+                } else if (option[0] != '\0' && r->filtered != NULL) { /* The value contains a newline. */
                         text_format(option + strlen(option), sizeof(option) - strlen(option), "\n%s", line);
                 }
         }
@@ -383,7 +390,7 @@ bool maria_config_is_supported(const struct maria_config *c, char why[static DAT
                         c->file);
                 return false;
         }
-        /* with that, MariaDB 12.3 waits for no follower */
+        /* With this option, MariaDB 12.3 does not wait for any replica. */
         if (c->log_engine[0] != '\0') {
                 text_format(
                         why, DATA_TEXT,
@@ -394,8 +401,8 @@ bool maria_config_is_supported(const struct maria_config *c, char why[static DAT
         return true;
 }
 
-/* Reads the options into `now`. Writes those that are not omitted to `path`, if `always` or if any is omitted. Returns
- * whether any is omitted, or a negative errno and `why`. */
+/* Reads the options into `now`. Writes those that are not omitted to `path`, if `always` is set or any option
+ * is omitted. Returns 1 if any is omitted, 0 if not, or a negative errno with a message in `why`. */
 static int filter_options(const struct data_settings *s, struct maria_config *now, const char *path,
                           bool always, char why[static DATA_TEXT])
 {
@@ -499,7 +506,8 @@ const char *maria_option_value(const struct maria_file_options *options, const c
         return NULL;
 }
 
-/* "mariadbd  Ver 10.11.19-MariaDB-0+deb12u1 for ...", "mysqld  Ver 8.4.0 for Linux on x86_64 (MySQL Community ..." */
+/* Parses the output of --version, such as "mariadbd Ver 10.11.19-MariaDB-0+deb12u1 for ..." or "mysqld Ver
+ * 8.4.0 for Linux on x86_64 (MySQL Community ...". */
 int maria_config_identify(const struct data_settings *s, const char *server, unsigned *ret_version,
                           char why[static DATA_TEXT])
 {

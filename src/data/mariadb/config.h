@@ -1,67 +1,71 @@
-/* config.h - what a MariaDB server's option files say, and where its programs are. */
+/* Reads the option files of a MariaDB server, and locates its programs. */
 #pragma once
 
 #include "data/talk.h"
 
 struct maria_config {
-        char file[DATA_PATH];      /* option file; "": none is there */
-        char socket[108];          /* where the server listens on this machine */
-        char log_bin[DATA_PATH];   /* whole path of the binary log, without ".000001" */
-        char log_index[DATA_PATH]; /* path of its index file */
-        char log_error[DATA_PATH]; /* "": what it says goes to where we start it */
-        char address[DATA_TEXT];   /* bind-address; "": all */
-        char outside[DATA_TEXT];   /* an option that keeps a part of the data in another place; "": none */
-        char unlogged[DATA_TEXT];  /* an option that leaves changes out of the binary log; "": none */
+        char file[DATA_PATH];    /* Main option file; "" if there is none. */
+        char socket[108];        /* Path of the server's Unix socket. */
+        char log_bin[DATA_PATH]; /* Absolute path of the binary log, without the suffix such as ".000001". */
+        char log_index[DATA_PATH]; /* Path of the binary log index. */
+        char log_error[DATA_PATH]; /* Error log; "" if the server logs to standard error. */
+        char address[DATA_TEXT];   /* bind-address; "" means all addresses. */
+        /* An option that stores part of the data outside the data directory, or "". */
+        char outside[DATA_TEXT];
+        char unlogged[DATA_TEXT]; /* An option that excludes changes from the binary log, or "". */
         uint16_t port;
-        unsigned version; /* of the server program: 101119 for 10.11.19 */
-        bool no_network;  /* skip-networking */
-        bool no_names;    /* skip-name-resolve */
-        bool expires;     /* they say how long binary logs are kept */
-        bool events;      /* and that the server's own schedule runs */
-        unsigned workers; /* threads that execute what comes from an owner */
+        unsigned version; /* Server version, such as 101119 for 10.11.19. */
+        bool no_network;  /* skip-networking is set. */
+        bool no_names;    /* skip-name-resolve is set. */
+        bool expires;     /* The option files set an expiry time for binary logs. */
+        bool events;      /* The option files enable the event scheduler. */
+        unsigned workers; /* Number of parallel replication threads. */
         bool galera;
-        char log_engine[32]; /* binlog-storage-engine; "": the binary log is files of its own */
+        char log_engine[32]; /* binlog-storage-engine; "" if the binary log uses ordinary files. */
 };
 
-/* Reads the files by the server's own program for it. 0, or a negative errno and `why` in words. */
+/* Reads the option files with my_print_defaults. Returns 0, or a negative errno with a message in `why`. */
 int maria_config_read(const struct data_settings *s, struct maria_config *ret_config,
                       char why[static DATA_TEXT]);
 
-/* Finds the version of the server program. Refuses MySQL and Percona Server, and a data directory of theirs. 0, or a negative errno and
- * `why`. */
+/* Determines the version of the server program. Rejects MySQL and Percona Server, and their data directories.
+ * Returns 0, or a negative errno with a message in `why`. */
 int maria_config_identify(const struct data_settings *s, const char *server, unsigned *ret_version,
                           char why[static DATA_TEXT]);
 
-/* False, and `why`: an option makes semi-synchronous replication impossible. */
+/* Returns false, with a message in `why`, if an option makes semi-synchronous replication impossible. */
 bool maria_config_is_supported(const struct maria_config *c, char why[static DATA_TEXT]);
 
-/* All options of the files, in their order. */
+/* All options of the option files, in order. */
 struct maria_file_options {
         size_t count;
         struct maria_file_option {
-                char *name;        /* with hyphens, and without "loose-" */
-                const char *value; /* "ON" if it has none */
-                bool ignored;      /* haven cancels its effect */
+                char *name;        /* Spelled with hyphens, and without "loose-". */
+                const char *value; /* "ON" if the option has no value. */
+                bool ignored;      /* haven cancels the effect of this option. */
         } * option;
 };
 
-/* 0, or a negative errno and `why`. */
+/* Reads all options. The caller must free them with maria_options_free(). Returns 0, or a negative errno with
+ * a message in `why`. */
 int maria_options_read(const struct data_settings *s, const struct maria_config *c,
                        struct maria_file_options *ret_options, char why[static DATA_TEXT]);
 void maria_options_free(struct maria_file_options *options);
-/* The last value of that option; NULL if the files do not mention it. */
+/* Returns the last value of the option `name`, or NULL if the option files do not set it. */
 const char *maria_option_value(const struct maria_file_options *options, const char *name);
 bool maria_value_is_on(const char *value);
 
-/* The command line cannot cancel some options, such as binlog_do_db. If the option files contain any, this writes all
- * other options to `path` and returns 1. Returns 0 if there are none, or a negative errno and `why`. Updates
- * the members of `config` that may change while haven-data runs. */
+/* Removes the options that the command line cannot cancel, such as binlog_do_db. If the option files contain
+ * any, writes all other options to `path` and returns 1. Returns 0 if there are none, or a negative errno
+ * with a message in `why`. Also updates the members of `config` that may change while haven-data runs. */
 int maria_config_filter(const struct data_settings *s, struct maria_config *config, const char *path,
                         char why[static DATA_TEXT]);
-/* Writes an option file that has the server's options, but no groups of other programs. False, and `why`. */
+/* Writes an option file that has the server's options, but no groups of other programs. Returns false with a
+ * message in `why` on failure. */
 bool maria_config_write_server_options(const struct data_settings *s, const struct maria_config *config,
                                        const char *path, char why[static DATA_TEXT]);
 
-/* Finds one of the server's programs, by its first name that is there. False: none, and `why` says so. */
+/* Finds a MariaDB program by trying each name in the NULL-terminated list `names`. Returns false with a
+ * message in `why` if none exists. */
 bool maria_program(const struct data_settings *s, const char *const names[], char path[static DATA_PATH],
                    char why[static DATA_TEXT]);

@@ -1,8 +1,8 @@
-/* copy.c - haven-data-copy: sends a copy of a running server's data to another node, or receives one
- * (clone.c). A program of its own, beside the loop of haven-data, which reads its last line for the
- * status. The secret comes by the environment, for arguments are shown to everybody.
+/* haven-data-copy sends a copy of a running MariaDB server's data to another node, or receives such a copy
+ * (clone.c). It runs as a job of haven-data, which shows the last line of its output as the status. The
+ * secret is passed in the environment, because all local users can see a command line.
  *
- *   haven-data-copy send ADDRESS PORT DATA MARIABACKUP [its arguments]...
+ *   haven-data-copy send ADDRESS PORT DATA MARIABACKUP [ARGUMENT]...
  *   haven-data-copy receive ADDRESS PORT DATA may-remove|keep MBSTREAM MARIABACKUP */
 #include "data/mariadb/copy.h"
 #include "data/mariadb/files.h"
@@ -29,13 +29,14 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define OWN        ".haven"
-#define PATH_MOST  4096
-#define ALIVE_MS   5000
-#define COMES_MS   10000 /* the owner looks each half second who asks */
+#define OWN       ".haven"
+#define PATH_MOST 4096
+#define ALIVE_MS  5000
+/* Time for the primary to connect; it checks for requests at least twice per second. */
+#define COMES_MS   10000
 #define MEGA       1000000
 #define LEAVE_FREE (UINT64_C(64) << 20)
-#define CALLERS    64 /* the next one takes the place of the first */
+#define CALLERS    64 /* Unauthenticated connections; a further one replaces the oldest. */
 
 static _Noreturn void fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
 static _Noreturn void fail(const char *format, ...)
@@ -62,7 +63,7 @@ static void say(const char *format, ...)
         fflush(stdout);
 }
 
-/* Taken out of the environment, so that the server's programs do not have it. */
+/* Returns the secret, and removes it from the environment so that MariaDB's programs do not inherit it. */
 static const char *take_secret(void)
 {
         static char secret[128];
@@ -74,7 +75,7 @@ static const char *take_secret(void)
         return secret;
 }
 
-/* One end of a pipe becomes `fd` of the program, the other is returned. */
+/* Starts a program with one end of a pipe as its descriptor `fd`, and returns the other end. */
 static int run(char *const argv[], int fd, pid_t *ret_pid)
 {
         int ends[2];
@@ -129,7 +130,7 @@ static uint64_t room_in(const char *directory)
         return statvfs(directory, &fs) == -1 ? 0 : (uint64_t)fs.f_bavail * fs.f_frsize;
 }
 
-/* --- sending --- */
+/* Sending. */
 
 static struct sockaddr_storage read_address(const char *address, const char *port, socklen_t *ret_size)
 {
@@ -159,7 +160,7 @@ static int call(const char *address, const char *port)
         return fd;
 }
 
-/* While the server's program has nothing to say, the other side is told that it is still there. */
+/* Sends the output of mariabackup. While there is no output, sends empty messages as keepalives. */
 static void pump_out(struct stream *s, int from)
 {
         static uint8_t bytes[STREAM_PIECE];
@@ -192,7 +193,8 @@ static void send_copy(char **argument)
         struct stream s;
         uint8_t size[STREAM_FIRST];
         pid_t pid;
-        uint64_t n = files_copy_size(data, OWN); /* it may take long, and the follower does not wait for it */
+        /* This can be slow, so do it before connecting; the replica's read would time out. */
+        uint64_t n = files_copy_size(data, OWN);
 
         for (unsigned i = 0; i < sizeof(size); i++)
                 size[i] = (uint8_t)(n >> 8 * i);
@@ -206,13 +208,13 @@ static void send_copy(char **argument)
                 fail("lost the connection to the replica: %s", strerror(errno));
 }
 
-/* --- receiving --- */
+/* Receiving. */
 
 static int listen_at(const char *address, const char *port)
 {
         socklen_t size;
         struct sockaddr_storage at = read_address(address, port, &size);
-        /* who has called and gone again must not keep accept() waiting */
+        /* The socket is nonblocking, so that accept() does not block if a client has already disconnected. */
         int fd = socket(at.ss_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0), yes = 1;
 
         if (fd != -1)
@@ -224,7 +226,7 @@ static int listen_at(const char *address, const char *port)
 }
 
 struct caller {
-        int fd; /* -1: nobody */
+        int fd; /* -1 if the slot is unused. */
         uint8_t hello[STREAM_HELLO];
 };
 
@@ -235,7 +237,8 @@ static void hang_up(struct caller *c)
         c->fd = -1;
 }
 
-/* Who calls is spoken to, and heard once it has said as much as the owner says first. */
+/* Accepts a connection and sends the hello. The socket becomes readable only when a complete greeting has
+ * arrived. */
 static void greet(int listening, struct caller *c)
 {
         int enough = STREAM_GREETING;
@@ -250,8 +253,8 @@ static void greet(int listening, struct caller *c)
                 hang_up(c);
 }
 
-/* Strangers may call here, for it is where clients know the database: they are hung up on, and nobody waits for
- * what one of them does not say. */
+/* Waits for the primary to connect and authenticate. Untrusted clients may connect too, because this is the
+ * database port. They are disconnected, and a client that sends nothing does not delay the others. */
 static void accept_owner(int listening, const char *secret, struct stream *s, uint64_t *ret_size)
 {
         static struct caller callers[CALLERS];
@@ -302,7 +305,7 @@ static void remove_old(const char *data)
         char path[PATH_MOST];
         DIR *dir = opendir(data);
 
-        /* Partly deleted data must never pass for a copy of the group's. */
+        /* Partly deleted data must never be mistaken for a valid copy of the group's data. */
         text_format(path, sizeof(path), "%s/" OWN "/group", data);
         if (unlink(path) == -1 && errno != ENOENT)
                 fail("cannot delete %s: %s", path, data_error_text(errno));
@@ -322,7 +325,8 @@ static void remove_old(const char *data)
                 closedir(dir);
 }
 
-/* What was there is kept, unless both do not fit on the disk. */
+/* Frees space for a copy of `size` bytes. The old data is deleted only if `may_remove` is set and both do not
+ * fit on the disk. */
 static void make_room(const struct places *p, uint64_t size, bool may_remove)
 {
         uint64_t old;
@@ -330,7 +334,7 @@ static void make_room(const struct places *p, uint64_t size, bool may_remove)
         empty(p->new);
         if (room_in(p->data) >= size + LEAVE_FREE)
                 return;
-        empty(p->before); /* haven-data has renamed it unless it is redundant (keep.c) */
+        empty(p->before); /* haven-data has renamed this directory unless it is redundant (keep.c). */
         if (room_in(p->data) >= size + LEAVE_FREE)
                 return;
         old = files_size(p->data, OWN);
@@ -370,7 +374,8 @@ static void pump_in(struct stream *s, int to)
         }
 }
 
-/* "11.8.9" of "... `before`11.8.9-MariaDB ..."; returns its first two numbers as one that grows, 0: there is none. */
+/* Extracts the version that follows the string `before` in `text`, such as "11.8.9" from "11.8.9-MariaDB".
+ * Returns major * 1000 + minor, or 0 if there is no version. */
 static unsigned read_release(const char *text, const char *before, char release[static 32])
 {
         const char *at = strstr(text, before);
@@ -400,7 +405,7 @@ static unsigned release_of_copy(const char *directory, char release[static 32])
 
 static unsigned release_of_program(char *program, char release[static 32])
 {
-        /* some releases say it on stderr */
+        /* Some releases print the version to stderr. */
         char *ask[] = {(char *)"/bin/sh", (char *)"-c", (char *)"exec \"$0\" --version 2>&1", program, NULL};
         char text[512];
         size_t have = 0;
@@ -416,7 +421,8 @@ static unsigned release_of_program(char *program, char release[static 32])
         return read_release(text, "MariaDB server ", release);
 }
 
-/* The server's own program makes of the copied files what a server can start with. */
+/* Runs `mariabackup --prepare`, which makes the copied files consistent so that a server can start from
+ * them. */
 static void prepare(const char *directory, char *program)
 {
         char target[PATH_MOST + 32], theirs[32], ours[32];
@@ -467,7 +473,7 @@ static void receive_copy(char **argument)
         int fd = open(p.new, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
         if (fd == -1 || syncfs(fd) == -1)
                 fail("cannot sync %s: %s", p.new, data_error_text(errno));
-        empty(p.before); /* what was kept there is older than what comes there now */
+        empty(p.before); /* Make way for the data that this copy replaces, which is newer. */
 }
 
 int main(int argc, char **argv)

@@ -1,5 +1,6 @@
-/* copy.h - how haven-data-copy ends, beside success and failure. */
+/* Exit statuses of haven-data-copy other than EXIT_SUCCESS and EXIT_FAILURE. */
 #pragma once
 
-/* The owner's MariaDB is of a newer release, whose data the programs here cannot read. The last line says so. */
+/* The primary runs a newer MariaDB release, whose data the local programs cannot read. The last line of the
+ * output has the details. */
 #define COPY_TOO_NEW 3

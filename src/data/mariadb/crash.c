@@ -1,16 +1,19 @@
-/* crash.c - recognizes a crash of the server or the machine, and its effect on non-transactional tables.
+/* Detects a crash of the MariaDB server or the machine, and handles its effect on non-transactional
+ * tables.
  *
- * After a crash, a MyISAM or Aria table may contain part of a statement or lack recent ones, whatever the GTID
- * position says. A replica then takes a new copy of the data. If the server becomes the primary instead, it
- * records a new recovery ID, and each replica that has another ID takes a new copy.
+ * After a crash, a MyISAM or Aria table may contain part of a statement or lack recent statements, regardless
+ * of the GTID position. A replica then takes a new copy of the data. If the server becomes the primary
+ * instead, it records a new recovery ID, and each replica that has a different ID takes a new copy.
  *
- *   DATA/.haven/running-BOOT  a server was started during that boot, and its files have not been synced since
- *   DATA/.haven/stopped       the server shut down cleanly, and its files were synced
- *   DATA/.haven/crashed       the server crashed while the data contained non-transactional tables
- *   DATA/.haven/restored      `haven database adopt` has chosen this data; its promotion records a new recovery ID too
- *   mysql.haven_recovery      an empty table whose comment is the recovery ID; only a full copy transfers it
+ * The state is kept in marker files in DATA/.haven, which are empty so that they can be created on a full
+ * disk:
  *
- * The files are empty, so that they can be created on a full disk. */
+ *   running-BOOT  A server was started during that boot, and its files have not been synced since.
+ *   stopped       The server shut down cleanly, and its files were synced.
+ *   crashed       The server crashed while the data contained non-transactional tables.
+ *   restored      `haven database adopt` has chosen this data; its promotion also records a new ID.
+ *
+ * The recovery ID is the comment of the empty table mysql.haven_recovery. Only a full copy transfers it. */
 #include "data/mariadb/binlog.h"
 #include "data/mariadb/files.h"
 #include "data/mariadb/mariadb.h"
@@ -57,7 +60,7 @@ static const char *running_marker(char name[static 32])
         return name;
 }
 
-/* Whether a marker of an earlier boot exists. With `remove`, deletes those markers. */
+/* Returns true if a "running" marker from an earlier boot exists. With `remove`, deletes those markers. */
 static bool find_earlier_markers(const struct data_settings *s, bool remove)
 {
         char path[MARIA_PATH], current[32];
@@ -78,7 +81,8 @@ static bool find_earlier_markers(const struct data_settings *s, bool remove)
         return found;
 }
 
-/* A server that has run for this group has a binary log. Without that log, only the marker shows how it ended. */
+/* Decides whether a server without a binary log may have crashed. A server that has run for this group
+ * normally has a binary log. Without that log, only the "stopped" marker shows how the server ended. */
 static bool may_have_crashed(const struct data_settings *s)
 {
         char path[MARIA_PATH];
@@ -103,7 +107,8 @@ void maria_read_files(struct data *d)
         m->unclean = end.unclean || find_earlier_markers(&d->settings, false);
 }
 
-/* Even at a clean shutdown, the server syncs neither MyISAM tables nor its replication state. */
+/* Syncs the file system and records a clean shutdown. Even at a clean shutdown, the server syncs neither
+ * MyISAM tables nor its replication state. */
 void maria_crash_after_stop(struct data *d)
 {
         char path[MARIA_PATH], stopped[MARIA_PATH], name[32];
@@ -126,7 +131,7 @@ void maria_scan_tables(struct data *d, bool now)
         if (!now && begin < m->scan_next)
                 return;
         int r = maria_tables_find(d->settings.data, &m->tables, m->table_names, sizeof(m->table_names));
-        /* the server runs as the same user, so it cannot use what this process is not allowed to read */
+        /* The server runs as the same user, so it cannot use files that this process may not read. */
         m->tables_unknown = r != 0 && r != -EACCES;
         m->scan_next = begin + SCAN_MS + 100 * (data_now_ms() - begin);
 }
@@ -140,7 +145,7 @@ int maria_crash_before_start(struct data *d)
         maria_scan_tables(d, true);
         if (m->unclean && (m->tables.on_disk > 0 || m->tables_unknown)) {
                 r = create_marker(&d->settings, CRASHED);
-                m->clones = 0; /* a crash does not show that the earlier copies were faulty */
+                m->clones = 0; /* A crash does not show that the earlier copies were faulty. */
         }
         unlink(maria_own(&d->settings, STOPPED, path));
         if (r == 0)

@@ -1,7 +1,8 @@
-/* data.c - what lies in the data directory, whose it is, and the making of a new database.
+/* Classifies the contents of the MariaDB data directory, records which group they belong to, and creates a
+ * new database.
  *
- * DATA/.haven/group names the group that the data belongs to: it is written when the data first leads in it,
- * and comes with each copy. */
+ * The file DATA/.haven/group names the group. It is written when the server is first promoted in that group,
+ * and whenever a new copy is installed. */
 #include "data/mariadb/files.h"
 #include "data/mariadb/mariadb.h"
 
@@ -43,7 +44,7 @@ static bool has_tables(const char *directory, const char *name)
         for (struct dirent *e; dir != NULL && !any && (e = readdir(dir)) != NULL;)
                 any = e->d_name[0] != '.' && strcmp(e->d_name, "db.opt") != 0;
         if (dir == NULL)
-                return true; /* unknown */
+                return true; /* Assume that an unreadable directory has tables. */
         closedir(dir);
         return any;
 }
@@ -54,7 +55,7 @@ enum maria_data maria_data_is(const struct data_settings *s, char why[static DAT
         static const char *const makers[] = {"mysql", "performance_schema", "sys", NULL};
         bool any = false, system = false, databases = false;
         char stranger[256] = "";
-        /* where its user may make it, it need not be there */
+        /* The directory need not exist if the database user is allowed to create it. */
         if (mkdir(s->data, 0700) == -1 && errno != EEXIST) {
                 text_format(why, DATA_TEXT,
                             "cannot create the data directory %s: %s; create it and make user %s its owner",
@@ -135,20 +136,23 @@ bool maria_invalidate(struct data *d)
         return r == 0;
 }
 
-/* A server that starts deletes all temporary tables that lie there: also those of another that runs. On the disk of
- * the data they would keep us from asking the server when that is full: they are beside what we remember. */
+/* Each server needs its own directory, because a starting server deletes all temporary tables there,
+ * including those of another running server. The directory is next to the state file instead of on the data
+ * disk, so that haven's queries still work when the data disk is full. */
 char *maria_tmpdir(const struct data_settings *s, char text[static MARIA_TMPDIR])
 {
         static const char name[] = "TMPDIR=";
         const char *slash = strrchr(s->memory, '/');
 
-        if (slash == NULL || strchr(s->memory, ':') != NULL) /* a colon parts several directories */
+        /* MariaDB treats a colon as a separator between directories. */
+        if (slash == NULL || strchr(s->memory, ':') != NULL)
                 return NULL;
         text_format(text, MARIA_TMPDIR, "%s%.*s/tmp", name, (int)(slash - s->memory), s->memory);
         return mkdir(text + strlen(name), 0700) == 0 || errno == EEXIST ? text : NULL;
 }
 
-/* In MARIA_OWN/new: what is interrupted is no database, and is made anew. */
+/* Creates or empties MARIA_OWN/new. The database is built there, so that an interrupted attempt is not
+ * mistaken for a database. */
 static int prepare_new(const struct data_settings *s, char path[static DATA_PATH + 32])
 {
         text_format(path, DATA_PATH + 32, "%s/" MARIA_OWN, s->data);
@@ -159,8 +163,8 @@ static int prepare_new(const struct data_settings *s, char path[static DATA_PATH
         return r == 0 && mkdir(path, 0700) == -1 && errno != EEXIST ? -errno : r;
 }
 
-/* --force: without it the program asks a name server for this machine, and waits for one that is not there.
- */
+/* Starts mariadb-install-db. Without --force, the program looks up the host name in DNS, and blocks if the
+ * name server is unreachable. */
 static enum data_step start_creating(struct data *d)
 {
         static const char *const names[] = {"mariadb-install-db", "mysql_install_db", NULL};

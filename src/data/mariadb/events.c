@@ -1,15 +1,16 @@
-/* events.c - the server's own scheduled statements (CREATE EVENT) run where writes are taken, and
- * nowhere else: a follower that ran them would write what the owner writes, too.
+/* Ensures that scheduled statements (CREATE EVENT) run only on the primary. A replica that ran them would
+ * duplicate the primary's writes.
  *
- * On followers the scheduler is off. MariaDB marks each event that it replicates as disabled on a follower,
- * and so forgets which were disabled by people: the owner is asked for that now and then. */
+ * The event scheduler is off on replicas. MariaDB marks each replicated event as disabled on a replica, and
+ * so loses track of which events an administrator disabled. A replica therefore copies the status of the
+ * events from the primary periodically. */
 #include "data/mariadb/mariadb.h"
 
 #include "base/text.h"
 
 #include <string.h>
 
-#define NAME_MOST 256 /* twice the 64 characters of a name, of up to 4 bytes, would be more than any has */
+#define NAME_MOST 256 /* A name has at most 64 characters of up to 4 bytes each. */
 
 void maria_events_take(struct data *d, MYSQL_RES *result)
 {
@@ -28,7 +29,7 @@ void maria_events_take(struct data *d, MYSQL_RES *result)
         }
 }
 
-/* "shop@%": the account's name may have an '@', its host has none. */
+/* Quotes an account such as "shop@%". The user name may contain '@', but the host cannot. */
 static bool quote_account(const char *account, char *to, size_t size)
 {
         char user[NAME_MOST], quoted[NAME_MOST * 2], host[NAME_MOST * 2];
@@ -42,7 +43,8 @@ static bool quote_account(const char *account, char *to, size_t size)
                text_format(to, size, "%s@%s", quoted, host) < size - 1;
 }
 
-/* The server has read its events when it started: those that are to run are told to it again. */
+/* The server reads mysql.event only at startup, so each event that should run is enabled again with ALTER
+ * EVENT. */
 void maria_events_begin(struct data *d)
 {
         struct maria *m = maria_of(d);

@@ -1,3 +1,4 @@
+/* Empties, measures and syncs directories. Linked into the MariaDB engine and haven-data-copy. */
 #include "data/mariadb/files.h"
 
 #include <errno.h>
@@ -8,7 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#define DEPTH 16 /* directories held open at once */
+#define DEPTH 16 /* Directories that nftw() keeps open at once. */
 
 static int remove_one(const char *path, const struct stat *st, int type, struct FTW *where)
 {
@@ -28,7 +29,8 @@ static uint64_t counted;
 static const char *left_out;
 static bool without_logs;
 
-/* Binary logs and relay logs end with a number of at least six digits. So do Aria's logs, which are a part of a copy. */
+/* Returns true for a binary log or relay log, whose extension is a number of at least six digits. Aria's logs
+ * have such names too, but are part of a copy. */
 static bool is_replication_log(const char *name)
 {
         const char *dot = strrchr(name, '.');

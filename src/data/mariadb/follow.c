@@ -1,4 +1,5 @@
-/* follow.c - our server follows the owner's, or nobody's. */
+/* The replica role of the MariaDB engine: replicates from the primary, or stays read-only while there is
+ * none. */
 #include "data/mariadb/mariadb.h"
 #include "data/mariadb/note.h"
 
@@ -8,14 +9,14 @@
 
 #include <string.h>
 
-#define REFUSED        1045 /* the owner does not know this password, or this account */
-#define NO_CERTIFICATE 2026 /* the owner has none, or one that is not known here */
-#define LOCKED         4151 /* the owner lets somebody else confirm */
-#define DIVERGED       1236 /* the owner has not what we ask for: never written there, or thrown away */
+#define REFUSED        1045 /* The primary rejects the account or password. */
+#define NO_CERTIFICATE 2026 /* The primary has no certificate, or an untrusted one. */
+#define LOCKED         4151 /* The primary has locked this node's confirm account. */
+#define DIVERGED       1236 /* The primary never had the requested GTID, or has purged it. */
 #define SAME_NUMBER    1593
-#define OUT_OF_ORDER   1950 /* another transaction has this one's place here */
+#define OUT_OF_ORDER   1950 /* A different local transaction has the same sequence number. */
 #define TRIES          3
-#define DAMAGED        2 /* starts that say that the data is */
+#define DAMAGED        2 /* Failed starts after which corrupt data is replaced. */
 #define TRY_AGAIN_MS   2000
 #define SOON_MS        (10 * 60 * 1000)
 
@@ -34,8 +35,9 @@ static void account_to_use(struct data *d, char user[static 64])
                     d->settings.node[d->settings.self].name);
 }
 
-/* What the binary log has and the replication's table has not, this server has written as an owner. Asked
- * anew, for until a moment ago it was executing. */
+/* Advances gtid_slave_pos to include the transactions that this server wrote as the primary, which appear
+ * only in its binary log. The positions are read again, because the SQL thread may have been running during
+ * the look. */
 static bool set_position(struct maria *m)
 {
         MYSQL_RES *result = maria_ask(m, "select @@global.gtid_binlog_pos, @@global.gtid_slave_pos");
@@ -70,8 +72,10 @@ static const char *trusted_ca(const struct data *d)
         return d->settings.tls == DATA_TLS_VERIFY ? d->settings.ca : "";
 }
 
-/* One thread alone waits for the disk after each transaction, and falls behind clients who write together. From 11.4 on a
- * follower would insist on a certificate, which an older owner has not: both are there while one after the other is upgraded. */
+/* Configures and starts replication from the primary. Parallel replication is enabled, because a single
+ * thread waits for the disk after each transaction and falls behind concurrent clients. Certificate
+ * verification is set explicitly: from 11.4 on, a replica verifies by default, but during a rolling upgrade
+ * an older primary may have no certificate. */
 static enum data_step begin_to_follow(struct data *d, const char *user)
 {
         struct maria *m = maria_of(d);
@@ -80,7 +84,7 @@ static enum data_step begin_to_follow(struct data *d, const char *user)
         char ca[2 * DATA_PATH + 4];
 
         maria_quote(trusted_ca(d), '\'', ca, sizeof(ca));
-        /* until then, the relay log may be the only copy of its transactions */
+        /* Until the primary is promoted, the relay log may be the only copy of its transactions. */
         if ((m->relay_lost || m->relay_pending || data_is_asynchronous(d) || maria_is_delayed(d)) &&
             !m->peer[d->want.owner].leads)
                 return maria_wait_for_promotion(d);
@@ -118,8 +122,9 @@ static enum data_step begin_to_follow(struct data *d, const char *user)
         return DATA_FAILED;
 }
 
-/* Whether the server asks as it is to ask. It keeps the password that it was given: both have another one since the
- * cluster's key was renewed, the owner perhaps a moment later. So it does with the wish for a certificate. */
+/* Returns true if the server's replication settings are current. Returns false after an authentication or
+ * certificate error, because the server keeps the settings that it was last given. For example, the password
+ * changes with the cluster key, possibly a moment later on the primary. */
 static bool asks_rightly(const struct data *d, const char *user)
 {
         const struct maria *m = d->own;
@@ -132,8 +137,9 @@ static bool asks_rightly(const struct data *d, const char *user)
                                               data_now_ms() < m->began + TRY_AGAIN_MS);
 }
 
-/* What comes from the owner does not fit what is here. Some errors pass (a full disk, too little memory);
- * those that stay mean that the data differs. */
+/* Restarts the SQL thread, which may have stopped because of an error. Some errors are temporary, such as a
+ * full disk or a lack of memory. An error that persists means that the data differs from the primary's, so a
+ * full copy is taken. */
 static enum data_step try_to_execute(struct data *d)
 {
         struct maria *m = maria_of(d);
@@ -167,7 +173,7 @@ static enum data_step try_to_execute(struct data *d)
         return DATA_AGAIN;
 }
 
-/* Transactions that this node wrote itself and the owner does not have. */
+/* Describes the case that the primary's binary log does not contain this node's position. */
 static void describe_surplus(const struct data *d, char why[static DATA_TEXT])
 {
         const struct maria *m = d->own;
@@ -193,8 +199,9 @@ static enum data_step connected(struct data *d)
         return maria_peer_is_awaited(d, d->want.owner) ? DATA_AGAIN : DATA_DONE;
 }
 
-/* The owner does not have what our data ends with. That is final only when it was asked while it led: before,
- * it may have received it from us and not executed it yet. */
+/* Handles the error that the primary does not have this replica's last transaction. The error is final only
+ * if the primary had already been promoted. Before its promotion, it may have received the transaction from
+ * this node without having applied it yet. */
 static enum data_step see_to_surplus(struct data *d)
 {
         struct maria *m = maria_of(d);
@@ -226,7 +233,7 @@ static enum data_step see_to_receiving(struct data *d)
         case DIVERGED:
                 if (!s->io_runs)
                         return see_to_surplus(d);
-                break; /* it asks again */
+                break; /* The I/O thread is retrying. */
         case SAME_NUMBER:
                 if (!maria_do(m, "set global server_id = %u", maria_number())) {
                         data_text(
@@ -247,7 +254,7 @@ static enum data_step see_to_receiving(struct data *d)
         return s->io_runs ? DATA_DONE : DATA_AGAIN;
 }
 
-/* Reasons why the tables may differ from the primary's even if the GTID positions are equal. Sets m->differs. */
+/* Sets m->differs if the tables may differ from the primary's even though the GTID positions are equal. */
 static void find_difference(struct data *d)
 {
         struct maria *m = maria_of(d);
@@ -256,7 +263,7 @@ static void find_difference(struct data *d)
         m->primary_recovered = m->peer[d->want.owner].leads && strcmp(m->primary.recovery, m->recovery) != 0;
         if (m->primary_recovered && strcmp(m->primary.recovery, m->cloned_for) != 0) {
                 text_copy(m->cloned_for, sizeof(m->cloned_for), m->primary.recovery);
-                m->clones = 0; /* a crash does not show that the earlier copies were faulty */
+                m->clones = 0; /* A crash does not show that the earlier copies were faulty. */
         }
         if (m->primary_recovered && strncmp(m->primary.recovery, MARIA_RESTORED, strlen(MARIA_RESTORED)) == 0)
                 text_format(m->differs, sizeof(m->differs), "the data on %s was restored from a backup",
@@ -287,7 +294,7 @@ static enum data_step follow_owner(struct data *d)
         const struct maria_slave *s = &m->now.slave;
         char user[64];
 
-        /* it may confirm until it is told that it may not */
+        /* Use the confirm account until the primary rejects it. */
         if (m->owner != d->want.owner || m->peer[d->want.owner].lets_confirm)
                 m->confirm = true;
         if (data_is_asynchronous(d))
@@ -297,15 +304,15 @@ static enum data_step follow_owner(struct data *d)
         if (m->differs[0] != '\0' && m->peer[d->want.owner].leads)
                 return maria_clone(d, m->differs);
         if (m->differs[0] != '\0' &&
-            !s->io_runs) /* without a primary, this data may still be the best there is */
+            !s->io_runs) /* Without a primary, this data may still be the best available. */
                 return maria_wait_for_promotion(d);
         account_to_use(d, user);
         bool same = s->set && strcmp(s->host, d->settings.node[d->want.owner].address) == 0 &&
                     s->port == port_of(d, d->want.owner);
         if (maria_is_delayed(d) && ((!s->io_runs && !s->sql_runs) || !asks_rightly(d, user)))
                 return begin_to_follow(d, user);
-        /* the server forgets what it has received when it begins anew. The owner would send it again; but
-         * until then it would be nowhere else, and it has been confirmed */
+        /* Apply the relay log first, because restarting replication discards it. The primary would send the
+         * transactions again, but they have been acknowledged, and meanwhile no replica would have them. */
         if (same && !s->io_runs && (!s->sql_runs || !s->by_gtid)) {
                 enum data_step step = maria_execute_received(d);
 
@@ -339,10 +346,10 @@ static enum data_step follow_nobody(struct data *d)
         return DATA_DONE;
 }
 
-/* After a crash it matters whom it follows: what it had not committed to its tables goes when another node
- * leads, and stays when this one does. So it is not started before that is known. A former primary may roll
- * back acknowledged transactions. It therefore waits until its successor has applied them, and counts again
- * once it has caught up. */
+/* Starts the server as a replica. After a crash, the start is deferred until a primary is chosen:
+ * transactions that are not yet committed in the tables are rolled back if another node is the primary, and
+ * kept if this node is. A former primary may roll back acknowledged transactions. It therefore waits until
+ * its successor has applied them, and its data is valid again only once it has caught up. */
 static enum data_step start_to_follow(struct data *d, bool somebody)
 {
         struct maria *m = maria_of(d);
@@ -369,7 +376,8 @@ static enum data_step start_to_follow(struct data *d, bool somebody)
         return maria_start(d, false);
 }
 
-/* Data that never belonged to this group has a history of its own, even if its numbers seem to fit. */
+/* Takes a full copy if the data directory is empty or does not belong to this group. Such data has an
+ * unrelated history, even if its GTIDs seem to match. */
 static enum data_step see_to_data(struct data *d, bool somebody)
 {
         char why[DATA_TEXT];
@@ -377,7 +385,7 @@ static enum data_step see_to_data(struct data *d, bool somebody)
 
         if (maria_of(d)->want_clone)
                 return maria_clone(d, NULL);
-        if (data_job_runs(d)) { /* of the time when it led */
+        if (data_job_runs(d)) { /* The job is left over from the primary role. */
                 data_job_end(d);
                 return DATA_AGAIN;
         }
@@ -421,8 +429,8 @@ enum data_step maria_follow(struct data *d)
                 return maria_end(d);
         if (maria_wake(d))
                 return DATA_AGAIN;
-        /* made read-only by the haven-data that has just found it: clients may reach it until another leads, and
-         * nothing can be set up in it before */
+        /* The server has just been demoted. Keep the lock until another node is the primary, because clients
+         * may still reach this server. Replication cannot be set up while the lock is held. */
         if (m->lock != NULL && !somebody) {
                 m->unlocking = 0;
                 return follow_nobody(d);

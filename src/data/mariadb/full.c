@@ -1,6 +1,7 @@
-/* full.c - a server whose disk is full sleeps for a minute before it tries again, with all that is to be
- * written after it. Once there is room it is quicker ended and started anew. (KILL wakes it, too; but what is
- * killed does not wait for its confirmation.) */
+/* Recovers the MariaDB server from a full disk. A thread that finds the disk full sleeps for a minute before
+ * it retries, and blocks all later writes. Once space is available, it is faster to kill and restart the
+ * server. A KILL statement would also wake the thread, but a killed session does not wait for the replica's
+ * acknowledgment. */
 #include "data/mariadb/mariadb.h"
 
 #include "data/room.h"
@@ -26,7 +27,7 @@ void maria_look_at_room(struct data *d)
         mysql_free_result(result);
 }
 
-/* It asks for room before it listens. */
+/* A starting server waits for disk space before it accepts connections, so it cannot be queried. */
 bool maria_starts_asleep(struct data *d)
 {
         struct maria *m = maria_of(d);

@@ -1,3 +1,4 @@
+/* Parses, formats and compares MariaDB GTID positions. */
 #include "data/mariadb/gtid.h"
 
 #include <ctype.h>
@@ -35,7 +36,8 @@ static const char *skip_blanks(const char *at)
         return at;
 }
 
-/* A number and the character after it. */
+/* Parses a number of at most `most`. Unless `after` is NUL, also consumes that character, which must follow
+ * the number. */
 static bool read_number(const char **at, char after, uint64_t most, uint64_t *ret)
 {
         char *end;

@@ -1,5 +1,5 @@
-/* gtid.h - MariaDB's positions: for each replication domain the last transaction, "0-3405691582-17".
- */
+/* MariaDB replication positions. A position lists the last transaction of each replication domain as a global
+ * transaction ID (GTID) of the form DOMAIN-SERVER-SEQUENCE, such as "0-3405691582-17". */
 #pragma once
 
 #include <stdbool.h>
@@ -7,7 +7,7 @@
 #include <stdint.h>
 
 #define GTID_DOMAINS_MAX 16
-#define GTID_TEXT        704 /* a whole set as text */
+#define GTID_TEXT        704 /* Buffer size for a complete set as text. */
 
 struct gtid {
         uint32_t domain, server;
@@ -16,23 +16,26 @@ struct gtid {
 
 struct gtid_set {
         uint8_t n;
-        struct gtid at[GTID_DOMAINS_MAX]; /* one for each domain */
+        struct gtid at[GTID_DOMAINS_MAX]; /* One entry for each domain. */
 };
 
-/* "0-1-5,1-7-2", blanks around commas allowed; the later one of a domain that is named twice. False when it
- * is something else or has too many domains: then the set is empty. */
+/* Parses a list such as "0-1-5,1-7-2", with optional spaces around the commas. If a domain appears twice, the
+ * later transaction is kept. Returns false and an empty set if the text is invalid or has too many
+ * domains. */
 bool gtid_set_read(const char *text, struct gtid_set *ret_set);
-/* Returns `text`; what does not fit is left out by whole domains. */
+/* Formats the set and returns `text`. Domains that do not fit are omitted entirely. */
 const char *gtid_set_write(const struct gtid_set *s, char *text, size_t size);
-/* Takes it for its domain when it is later than what is there. False: there is no room. */
+/* Adds `g` unless the set has a later transaction of its domain. Returns false if the set is full. */
 bool gtid_set_add(struct gtid_set *s, struct gtid g);
 void gtid_set_join(struct gtid_set *s, const struct gtid_set *other);
-/* Whether `s` has everything up to `other`, by sequence: they must be of one history. */
+/* Returns true if `s` includes everything up to `other`. Only sequence numbers are compared, so both must
+ * belong to the same history. */
 bool gtid_set_reaches(const struct gtid_set *s, const struct gtid_set *other);
-/* One number that grows with each transaction. */
+/* Returns the sum of the sequence numbers, which increases with each transaction. */
 uint64_t gtid_set_sum(const struct gtid_set *s);
-/* Whether a server has executed the transaction. `history` is its gtid_binlog_state: the last transaction of
- * each pair of domain and server ID, in the format of a set but without a limit. */
+/* Returns true if a server has executed the transaction `g`. `history` is the server's gtid_binlog_state,
+ * which lists the last transaction of each pair of domain and server ID. It has the format of a set, but no
+ * size limit. */
 bool gtid_history_has(const char *history, struct gtid g);
-/* Whether the set ends with exactly this transaction in its domain. */
+/* Returns true if `g` is exactly the last transaction of its domain in the set. */
 bool gtid_set_ends_with(const struct gtid_set *s, struct gtid g);

@@ -1,4 +1,5 @@
-/* handover.c - the overrides are derived from the command line that the server would be started with. */
+/* Finds incompatible and overridden MariaDB options, for `haven check` and for the first start. The overrides
+ * are derived from the command line with which haven would start the server. */
 #include "data/mariadb/handover.h"
 #include "data/mariadb/mariadb.h"
 #include "data/mariadb/options.h"
@@ -78,7 +79,8 @@ static bool has_other_nodes(const struct data_settings *s)
         return false;
 }
 
-/* For a table that was created with DATA DIRECTORY, the database directory has only a file with the path. */
+/* Finds tables that were created with DATA DIRECTORY. For such a table, the database directory has only an
+ * .isl file with the path. */
 static void find_outside_tables(const struct data_settings *s, struct obstacles *o)
 {
         char pattern[MARIA_PATH];
@@ -142,7 +144,8 @@ static bool is_same_value(const char *a, const char *b)
         return strcasecmp(a, b) == 0;
 }
 
-/* NULL for an option whose value in the option files stays in effect. */
+/* Returns the value to report for an option of haven's command line, or NULL if the value in the option files
+ * stays in effect. */
 static const char *effective_value(const char *name, const char *value, const char *configured)
 {
         static const char *const kept[] = {"defaults-file", "no-defaults", "ignore-db-dirs",
@@ -160,7 +163,7 @@ static const char *effective_value(const char *name, const char *value, const ch
                 return "a random number";
         if (strcmp(name, "event-scheduler") == 0)
                 return is_on(configured) ? "OFF on replicas" : NULL;
-        /* the server would derive the same path from a relative name or from a name with an extension */
+        /* The server would derive the same path from a relative name or from a name with an extension. */
         if (strncmp(name, "log-bin", strlen("log-bin")) == 0 && configured != NULL && !is_on(configured) &&
             !is_same_value(configured, "OFF"))
                 return NULL;
@@ -221,7 +224,7 @@ static void print_other_changes(struct data *d, const struct maria_file_options 
                s->user);
 }
 
-/* The overrides of a server that haven already controls are no news. */
+/* The overrides are omitted for a server that haven already controls. */
 void maria_handover_print(struct data *d)
 {
         struct maria_file_options file;

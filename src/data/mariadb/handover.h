@@ -1,9 +1,11 @@
-/* handover.h - what changes for a server when haven takes control of it, and what prevents that. */
+/* Reports what changes when haven takes control of a MariaDB server, and what prevents haven from doing
+ * so. */
 #pragma once
 
 #include "data/engine.h"
 
-/* Whether haven can run the server with its option files. False, and the first reason in `why`. */
+/* Returns true if haven can run the server with its option files. Otherwise stores the first reason in
+ * `why`. */
 bool maria_handover_is_possible(struct data *d, char why[static DATA_TEXT]);
-/* Prints all such reasons and all overrides, one on each line. */
+/* Prints each incompatibility and each overridden option on a separate line, for `haven check`. */
 void maria_handover_print(struct data *d);

@@ -1,4 +1,5 @@
-/* hash.c - the hash is SHA-1 (FIPS 180-4), applied twice. Neither libsodium nor the client library exports SHA-1. */
+/* The mysql_native_password hash, which is SHA-1 (FIPS 180-4) applied twice. SHA-1 is implemented here
+ * because neither libsodium nor the client library exports it. */
 #include "data/mariadb/hash.h"
 
 #include "base/text.h"
@@ -6,7 +7,7 @@
 #include <string.h>
 
 #define DIGEST      20
-#define MESSAGE_MAX 55 /* the longest message that fits into one block */
+#define MESSAGE_MAX 55 /* The longest message that fits into one block. */
 
 static uint32_t rotate(uint32_t value, unsigned bits)
 {

@@ -1,7 +1,7 @@
-/* hash.h - the form in which MariaDB stores a password (mysql_native_password). */
+/* Computes the password hash that MariaDB stores for mysql_native_password. */
 #pragma once
 
 #define MARIA_HASH 42
 
-/* `password` has at most 55 bytes. Returns `hash`. */
+/* Writes the hash of `password`, which must not exceed 55 bytes, to `hash`. Returns `hash`. */
 const char *maria_password_hash(const char *password, char hash[static MARIA_HASH]);

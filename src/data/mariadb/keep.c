@@ -1,6 +1,6 @@
-/* keep.c - preserves data that may exist on no other node.
+/* Preserves MariaDB data that may exist on no other node.
  *
- * A new copy moves the previous data to DATA/.haven/before. The next copy deletes that directory only if it
+ * A full copy moves the previous data to DATA/.haven/before. The next copy deletes that directory only if it
  * contains the file haven.redundant, which records that the primary had all of its transactions. Otherwise
  * the directory is renamed and left to the operator. */
 #include "data/mariadb/binlog.h"
@@ -23,9 +23,9 @@
 
 #define REDUNDANT "before/haven.redundant"
 #define LOG_LINK                                                                                             \
-        "haven.binlog" /* in a preserved data directory: link to its binary logs, if they were elsewhere */
+        "haven.binlog" /* Link from preserved data to its binary logs, if they were in another directory. */
 
-/* Appends the current time to `prefix`, and a counter if that name exists. */
+/* Builds an unused path by appending the current time to `prefix`, and also a counter if necessary. */
 static const char *unused_path(const char *prefix, char path[static MARIA_PATH])
 {
         char date[32];
@@ -59,13 +59,12 @@ bool maria_keep_tail(struct data *d)
         int r = find_surplus(d, log, &surplus);
         if (r == -ENOENT || (r == 0 && surplus.from == 0 && !surplus.earlier))
                 return true;
-        if (r == 0 &&
-            surplus.earlier) { /* nothing is rolled back, and the whole data directory is preserved */
+        if (r == 0 && surplus.earlier) { /* Roll nothing back; the whole data directory will be preserved. */
                 m->keep_tail = true;
                 return true;
         }
         bool parsed = r == 0;
-        if (!parsed) /* for example because it is encrypted: save the whole file */
+        if (!parsed) /* Save the whole file if it cannot be parsed, for example because it is encrypted. */
                 surplus = (struct binlog_surplus){0};
         r = binlog_save_surplus(log, &surplus,
                                 unused_path(maria_own(&d->settings, "unreplicated", prefix), path));
@@ -90,7 +89,7 @@ bool maria_data_is_redundant(struct data *d)
         struct binlog_surplus surplus = {0};
         char log[BINLOG_PATH];
 
-        /* tables that a crash has damaged on the primary may be intact here */
+        /* Tables that a crash has damaged on the primary may be intact here. */
         if (!maria_data_belongs(&d->settings) || m->primary_recovered || m->conflicts ||
             find_surplus(d, log, &surplus) != 0 || surplus.earlier)
                 return false;
@@ -104,7 +103,7 @@ void maria_keep_mark_redundant(const struct data_settings *s)
         char path[MARIA_PATH];
 
         (void)file_replace(maria_own(s, REDUNDANT, path), text, sizeof(text) - 1,
-                           0600); /* otherwise it is kept */
+                           0600); /* If this fails, the directory is merely kept. */
 }
 
 static void remove_linked_logs(const struct data_settings *s)
@@ -138,7 +137,7 @@ bool maria_keep_earlier(struct data *d)
         return true;
 }
 
-/* "NAME.000001", with any further extension, and "NAME.state". */
+/* Returns true for "NAME.000001", with any further extension, and for "NAME.state". */
 static bool is_file_of_log(const char *file, const char *name)
 {
         size_t n = strlen(name);
@@ -152,7 +151,8 @@ bool maria_is_relay_file(const char *file)
         return is_file_of_log(file, MARIA_RELAY);
 }
 
-/* The link is created first, so that an interrupted move continues into the same directory. */
+/* Creates the directory for the preserved binary logs. The link is created first, so that an interrupted move
+ * continues into the same directory. */
 static int make_log_directory(const char *base, const char *kept, char target[static MARIA_PATH])
 {
         char link[MARIA_PATH], prefix[MARIA_PATH];
@@ -193,7 +193,7 @@ int maria_keep_outside_logs(const struct maria_config *c, const char *kept)
                 r = files_sync_directory(directory);
         if (r != 0)
                 return r;
-        if (unlink(c->log_index) == -1) /* it only lists the names of those files */
+        if (unlink(c->log_index) == -1) /* The index only lists the files that were moved. */
                 return errno == ENOENT ? 0 : -errno;
         files_split(c->log_index, directory, sizeof(directory));
         return files_sync_directory(directory);

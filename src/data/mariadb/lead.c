@@ -1,4 +1,5 @@
-/* lead.c - a follower begins to take writes, and whom it waits for. */
+/* The primary role of the MariaDB engine: promotes a replica, and controls which replica must acknowledge
+ * commits. */
 #include "data/mariadb/mariadb.h"
 #include "data/mariadb/note.h"
 #include "data/mariadb/strict.h"
@@ -16,7 +17,8 @@ static uint64_t bit_of(uint8_t node)
         return UINT64_C(1) << node;
 }
 
-/* MariaDB can wait for one: not for who joins, as long as another is named. */
+/* Returns the replica that must acknowledge commits, or DATA_NOBODY. MariaDB can wait for only one, so a
+ * synchronous replica takes precedence over one that is joining. */
 static uint8_t whom_to_wait_for(const struct data *d)
 {
         uint64_t wait = d->want.wait & ~bit_of(d->settings.self);
@@ -25,7 +27,8 @@ static uint8_t whom_to_wait_for(const struct data *d)
         return first == 0 ? DATA_NOBODY : (uint8_t)__builtin_ctzll(first);
 }
 
-/* Locks are counted, and lost with a connection. */
+/* Takes the user lock that invites `node` to acknowledge commits, unless this session already holds it. User
+ * locks are recursive, and are lost when the connection closes. */
 static bool take_confirm_lock(struct maria *m, const char *node)
 {
         return maria_do(m,
@@ -34,8 +37,8 @@ static bool take_confirm_lock(struct maria *m, const char *node)
                         node, node);
 }
 
-/* Opens one account for confirmations, closes the others, and sends away who came by them. The lock tells the
- * follower that it may come. DATA_NOBODY closes all accounts. */
+/* Unlocks the confirm account of `node`, locks those of the other nodes, and closes their connections. A user
+ * lock tells the replica that it may connect. With DATA_NOBODY, locks all confirm accounts. */
 static bool let_confirm(struct data *d, uint8_t node)
 {
         struct maria *m = maria_of(d);
@@ -60,20 +63,22 @@ static bool let_confirm(struct data *d, uint8_t node)
         return node == DATA_NOBODY || take_confirm_lock(m, name);
 }
 
-/* From here on no write is acknowledged without a confirmation, whoever is connected. */
+/* Enables semi-synchronous replication without a timeout. From then on, no commit completes without an
+ * acknowledgment, even if no replica is connected. */
 static bool begin_to_wait(struct maria *m)
 {
         if (!maria_do(m, "set global rpl_semi_sync_master_timeout = " ENDLESS) ||
             !maria_do(m, "set global rpl_semi_sync_master_wait_no_slave = 1") ||
             !maria_do(m, "set global rpl_semi_sync_master_wait_point = 'AFTER_SYNC'"))
                 return false;
-        /* one that has given up waiting begins anew; in one that waits, this would acknowledge what waits */
+        /* Reset a server that has fallen back to asynchronous mode. On a server that is still waiting, this
+         * would complete the waiting commits. */
         if (m->now.enabled && m->now.gave_up && !maria_do(m, "set global rpl_semi_sync_master_enabled = 0"))
                 return false;
         return maria_do(m, "set global rpl_semi_sync_master_enabled = 1");
 }
 
-/* K4: before the first write. */
+/* Sets up semi-synchronous replication before the first write (K4). */
 static bool prepare_to_wait(struct data *d)
 {
         struct maria *m = maria_of(d);
@@ -84,7 +89,8 @@ static bool prepare_to_wait(struct data *d)
         return let_confirm(d, node) && begin_to_wait(m);
 }
 
-/* K11. The last synchronous replica keeps its account, so that it can acknowledge the waiting commits when it returns. */
+/* Keeps commits waiting in strict mode while there is no synchronous replica (K11). The last synchronous
+ * replica keeps its account, so that it can acknowledge the waiting commits when it returns. */
 static bool wait_without_replica(struct data *d)
 {
         struct maria *m = maria_of(d);
@@ -96,8 +102,9 @@ static bool wait_without_replica(struct data *d)
         return m->now.holds || begin_to_wait(m);
 }
 
-/* A server that leads. Who joins is waited for as soon as it is connected and has nearly everything, so that
- * writes do not stand still for it; who is in the set, in any case. */
+/* Applies want.wait to a running primary. The primary always waits for a member of the synchronous set. It
+ * waits for a joining replica only once that replica is connected and has nearly caught up, so that writes do
+ * not stall. */
 static enum data_step see_to_waiting(struct data *d)
 {
         struct maria *m = maria_of(d);
@@ -115,8 +122,8 @@ static enum data_step see_to_waiting(struct data *d)
                 bool near = (m->now.confirms & bit) != 0 && m->peer[node].heard != 0 &&
                             gtid_set_sum(&m->peer[node].received) + 100 >= m->peer[node].written;
 
-                /* who was waited for is not named any more: writes need not stand still until the next one
-                 * comes */
+                /* The previous synchronous replica has been removed, so writes need not wait until the
+                 * joining replica is ready. */
                 if (joins && !d->want.strict && m->now.enabled && m->now.allowed != bit)
                         good = maria_do(m, "set global rpl_semi_sync_master_enabled = 0");
                 if (m->now.allowed != bit || (m->now.confirms & ~bit) != 0)
@@ -132,9 +139,10 @@ static enum data_step see_to_waiting(struct data *d)
         return DATA_FAILED;
 }
 
-/* MariaDB accepts the acknowledgement of any semi-synchronous replica, so the group's own replica may lack a commit
- * while an external one is connected. Writes pause until the cluster has recorded that it is not synchronous, and in
- * strict mode until the external replica is gone. Returns whether they do. */
+/* Pauses writes if an external replica acknowledges commits, and returns true while they are paused. MariaDB
+ * accepts the acknowledgment of any semi-synchronous replica, so the group's own replica may then lack a
+ * commit. Writes pause until the cluster has recorded that the group's replica is not synchronous, or in
+ * strict mode until the external replica is gone. */
 static bool pause_for_external_replica(struct data *d)
 {
         struct maria *m = maria_of(d);
@@ -195,7 +203,7 @@ static void describe_primary(struct data *d)
 
 static enum data_step lead_on(struct data *d)
 {
-        /* the lock would block the changes of accounts in see_to_waiting() */
+        /* The global read lock would block the account changes in see_to_waiting(). */
         enum data_step step = pause_for_external_replica(d) ? DATA_DONE
                               : maria_strict_unblock(d)     ? DATA_AGAIN
                                                             : see_to_waiting(d);
@@ -216,7 +224,8 @@ static enum data_step lead_on(struct data *d)
         return DATA_DONE;
 }
 
-/* All that was received has to be executed: it has been confirmed. */
+/* Ends replication before a promotion. The whole relay log must be applied first, because its transactions
+ * have been acknowledged. */
 static enum data_step finish_following(struct data *d)
 {
         struct maria *m = maria_of(d);
@@ -301,7 +310,8 @@ enum data_step maria_lead(struct data *d)
                         data_text(d, "%s", why);
                         return DATA_FAILED;
                 }
-                /* what was never confirmed may have been acknowledged while it was alone: it is kept */
+                /* Keep unacknowledged transactions, because clients may have seen them commit while there was
+                 * no synchronous replica. */
                 return is == MARIA_NONE ? maria_create(d) : maria_start(d, true);
         }
         if (!m->now.answers)

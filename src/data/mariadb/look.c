@@ -1,4 +1,5 @@
-/* look.c - what is: whose server has the data, what it does, who confirms. */
+/* Inspects the local MariaDB server in each loop iteration of haven-data: which process uses the data, its
+ * role and position, and which replica acknowledges commits. */
 #include "data/mariadb/mariadb.h"
 
 #include "base/text.h"
@@ -15,12 +16,13 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#define NO_PATIENCE_MS 1000 /* a follower that leaves a commit waiting for so long does not answer */
+#define NO_PATIENCE_MS 1000 /* A replica that keeps a commit waiting for this long counts as unresponsive. */
 #define HEARD_MS       3000
-#define INVITED_MS     5000 /* for a joining replica to reconnect with the account that acknowledges commits */
-#define PASSED_OVER_MS 15000 /* after that, other replicas are preferred for this long */
+#define INVITED_MS     5000  /* Time for a joining replica to reconnect with its confirm account. */
+#define PASSED_OVER_MS 15000 /* If the replica fails to do so, others are preferred for this long. */
 
-/* The server locks its system tablespace for itself alone: the kernel says who holds the lock. */
+/* Returns the process that holds the server's exclusive lock on its data files, or 0. Sets *ret_hidden if
+ * that process is in another PID namespace. */
 static pid_t find_holder(const char *data, bool *ret_hidden)
 {
         static const char *const files[] = {"ibdata1", "aria_log_control"};
@@ -127,7 +129,8 @@ static bool look_at_waiting(struct maria *m)
         return result != NULL;
 }
 
-/* What a follower has said before it came by this connection, is of a life that may be over. */
+/* Records when a replica's replication connection changes. Earlier responses are then ignored, because the
+ * replica may have restarted since. */
 static void note_connection(struct maria_peer *p, uint64_t id)
 {
         if (p->connection == id)
@@ -136,7 +139,8 @@ static void note_connection(struct maria_peer *p, uint64_t id)
         p->connected = data_now_ms();
 }
 
-/* Which accounts are open for confirmations, who is connected by them, who asks for a copy. */
+/* Determines which confirm accounts are unlocked, which replicas are connected with which account, and which
+ * nodes request a copy. */
 static bool look_at_followers(struct data *d, uint32_t *ret_confirm_threads)
 {
         struct maria *m = maria_of(d);
@@ -238,7 +242,8 @@ static bool look_at_slave(struct maria *m)
         return result != NULL;
 }
 
-/* `waits`: only one account is open, and nobody confirms who has come by another. */
+/* Computes is.waits. The primary waits for a node only if that node's confirm account is the only unlocked
+ * one, and no other connection can acknowledge commits. */
 static uint64_t who_is_waited_for(const struct maria_server *now, uint32_t confirm_threads)
 {
         bool one = now->allowed != 0 && (now->allowed & (now->allowed - 1)) == 0;
@@ -249,7 +254,8 @@ static uint64_t who_is_waited_for(const struct maria_server *now, uint32_t confi
                        : 0;
 }
 
-/* Read again after the waiting was seen to be in force: what is written later, waits. */
+/* Records the position that a replica must reach to be complete. The position is read again after waiting was
+ * seen to be in effect, so every later commit waits for the replica. */
 static void note_begin_of_waiting(struct maria *m, uint64_t waits)
 {
         MYSQL_RES *result = waits == 0 ? NULL : maria_ask(m, "select @@global.gtid_binlog_pos");
@@ -261,8 +267,9 @@ static void note_begin_of_waiting(struct maria *m, uint64_t waits)
         m->alone = m->now.alone;
 }
 
-/* Only one replica can join at a time. One that is paused, or asynchronous according to its own configuration file, keeps
- * replicating without acknowledging, and would keep all others from becoming synchronous. */
+/* Returns true if a replica was invited to acknowledge commits but has not done so in time. Only one replica
+ * can join at a time. A replica that is paused, or asynchronous according to its own configuration file,
+ * keeps replicating without acknowledging, and would keep all others from becoming synchronous. */
 static bool declines_to_join(struct data *d, uint8_t node)
 {
         struct maria *m = maria_of(d);
@@ -297,8 +304,8 @@ static void tell_follower(struct data *d, uint8_t node)
         if ((m->waits & m->now.confirms & bit) != 0 && heard && p->receives &&
             gtid_set_reaches(&p->received, &m->waits_from))
                 d->is.complete |= bit;
-        /* A synchronous replica that may lack an acknowledged transaction does not count as answering, so that the
-         * cluster removes it from the set unless it catches up in time. */
+        /* A synchronous replica that may lack an acknowledged transaction is reported as unresponsive, so
+         * that the cluster removes it from the set unless it catches up in time. */
         bool synchronous = (d->want.wait & ~d->want.may_join & bit) != 0;
         if (heard && p->receives && !stuck && !declines && (!synchronous || (d->is.complete & bit) != 0))
                 d->is.answers |= bit;
@@ -338,8 +345,9 @@ static void look_at_files(struct data *d)
         maria_crash_after_stop(d);
 }
 
-/* A server that does not answer is still what it was. One that was here before us, and does not let us in,
- * may be taking writes. */
+/* Returns the role of a server that does not respond, which is normally its previous role. A server that was
+ * running before haven-data started and that denies access may be accepting writes, so it counts as a
+ * primary. */
 static enum data_role role_unasked(struct data *d)
 {
         const struct maria *m = maria_of(d);
@@ -352,7 +360,8 @@ static enum data_role role_unasked(struct data *d)
         return DATA_ROLE_LEADER;
 }
 
-/* Nobody else writes under a follower's number: it is somebody who may write in spite of read_only. */
+/* Detects a direct write to a replica. A transaction with the replica's own server_id can come only from a
+ * client that is privileged to bypass read_only. */
 static void tell_stray_write(struct data *d)
 {
         struct maria *m = maria_of(d);
@@ -387,8 +396,10 @@ static bool ask_server(struct data *d)
                 return false;
         if (!m->now.ours)
                 return true;
-        /* Made read-only by somebody, or halfway by us: as a follower it would execute nothing more, for that waits for a
-         * confirmation, too. One that is to lead waits before it takes writes. */
+        /* A read-only server with semi-synchronous replication enabled was made read-only manually or demoted
+         * only partly. Treat it as a primary, because as a replica its own commits would wait for an
+         * acknowledgment too. The exception is a server that is being promoted, which enables waiting before
+         * it accepts writes. */
         if (m->now.enabled && d->wanted && d->want.goal != DATA_LEAD)
                 m->now.leads = true;
         maria_look_at_room(d);
@@ -442,7 +453,8 @@ static void look_at_data(struct data *d)
                                      : DATA_COPY_FOUND;
 }
 
-/* A server that ends lets go of its files before it has written the last of them. */
+/* Returns the previous server process if it is still running, or else 0. A server that is shutting down
+ * releases its file locks before it has finished writing. */
 static pid_t still_there(const struct data *d)
 {
         const struct maria *m = d->own;
@@ -451,7 +463,7 @@ static pid_t still_there(const struct data *d)
         return m->watched > 0 && d->gone != -1 && poll(&fd, 1, 0) == 0 ? m->watched : 0;
 }
 
-/* Its end wakes the loop, also when another haven-data has started it. */
+/* Makes the exit of the server wake the loop, even if an earlier haven-data process started the server. */
 static void watch_end(struct data *d)
 {
         struct maria *m = maria_of(d);
@@ -472,7 +484,7 @@ void maria_look(struct data *d)
 
         m->now = (struct maria_server){0};
         m->now.pid = find_holder(d->settings.data, &m->now.hidden);
-        /* it has not come so far, or is not quite gone */
+        /* The server may not have taken its file locks yet, or may have released them already. */
         if (m->now.pid <= 0 && !m->now.hidden)
                 m->now.pid = d->server.pid != 0 ? d->server.pid : still_there(d);
         watch_end(d);

@@ -1,4 +1,4 @@
-/* mariadb.c - the engine for MariaDB 10.5 and later (engine.h, mariadb.h). */
+/* Entry points of haven-data's engine for MariaDB 10.5 and later. See engine.h and mariadb.h. */
 #include "data/mariadb/mariadb.h"
 #include "data/mariadb/handover.h"
 #include "data/mariadb/note.h"
@@ -13,7 +13,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* MariaDB cuts the passwords of followers after 32 characters without a word. */
+/* Derives a 32-character password from the secret, because MariaDB silently truncates longer replication
+ * passwords. */
 static void make_password(const struct data_settings *s, char password[static 33])
 {
         static const char purpose[] = "haven mariadb";
@@ -62,7 +63,8 @@ static int begin(struct data *d)
                         "cannot initialize the MariaDB client library or libsodium; check the installation of these libraries");
                 return -ENOTSUP;
         }
-        /* A server from before haven is refused while it still runs. Later, such faults are only reported. */
+        /* Refuse an incompatible server before haven takes control, while it is still running. Later, such
+         * faults are only reported. */
         if (!read_installation(d, why) || !maria_config_is_supported(&maria.config, why) ||
             (!maria_data_belongs(&d->settings) && !maria_handover_is_possible(d, why))) {
                 data_text(d, "%s", why);
@@ -95,7 +97,8 @@ static enum data_step down(struct data *d)
                 data_text(d, "the server is stopped");
                 return DATA_DONE;
         }
-        /* what waits in vain must not be written as if it had been confirmed */
+        /* Demote first, because a clean shutdown would complete the waiting commits as if they had been
+         * acknowledged. */
         if (m->now.ours && m->now.answers && d->is.role == DATA_ROLE_LEADER)
                 return maria_demote(d) == DATA_FAILED ? DATA_FAILED : DATA_AGAIN;
         data_text(d, "the server is shutting down");

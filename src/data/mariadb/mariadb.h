@@ -1,13 +1,16 @@
-/* mariadb.h - what the files of the MariaDB engine share (engine.h says what an engine owes).
+/* Internal declarations of the MariaDB engine of haven-data. engine.h describes the interface that an engine
+ * implements.
  *
- * MariaDB can wait for the confirmation of one follower, whichever confirms first. So exactly one may: each
- * node has two accounts at each server, `haven:confirm:NODE` and `haven:follow:NODE`. A follower confirms
- * only when it comes by the first, and the owner keeps all of those locked but the one of the node that it
- * waits for. Accounts are made on each server by its own haven-data, and never written into a binary log.
+ * With semi-synchronous replication, MariaDB waits for one acknowledgment, from whichever replica responds
+ * first. haven must therefore ensure that only one replica can acknowledge commits. Each node has two
+ * accounts on each server, `haven:confirm:NODE` and `haven:follow:NODE`. A replica acknowledges commits only
+ * when it connects with its "confirm" account, and the primary keeps all confirm accounts locked except that
+ * of the synchronous replica. Each haven-data creates the accounts on its own server; they are never written
+ * to a binary log.
  *
- * Server numbers are drawn anew each time a server begins to lead or to follow somebody else. So no server
- * takes a foreign transaction for its own and passes it over, and a number-for-number equal position is the
- * same transaction, even where the same node has led twice. */
+ * A server gets a new random server_id each time that it is promoted or starts to replicate from another
+ * primary. As a result, no server skips another server's transaction because it has its own ID, and equal
+ * GTIDs always denote the same transaction, even if a node has been the primary twice. */
 #pragma once
 
 #include "data/engine.h"
@@ -19,33 +22,34 @@
 
 #include <mysql.h>
 
-#define MARIA_OWN     ".haven" /* in the data directory: what is ours; the server passes it over */
+#define MARIA_OWN     ".haven" /* haven's subdirectory of the data directory, which the server ignores. */
 #define MARIA_CONFIRM "haven:confirm:"
 #define MARIA_FOLLOW  "haven:follow:"
 #define MARIA_CLONE   "haven:clone:"
-#define MARIA_RELAY   "haven-relay" /* name of the relay log */
+#define MARIA_RELAY   "haven-relay" /* Base name of the relay log. */
 #define MARIA_PATH    (DATA_PATH + 300)
 
-/* The recovery ID of a server's data (crash.c); "" if it has none. */
+/* Buffer size for the recovery ID of a server's data (crash.c). The ID is "" if the data has none. */
 #define MARIA_RECOVERY 32
-#define MARIA_RESTORED "restored-" /* begins the ID of restored data */
+#define MARIA_RESTORED "restored-" /* Prefix of the recovery ID of restored data. */
 #define MARIA_RECOVERY_SQL                                                                                   \
         "ifnull((select table_comment from information_schema.tables"                                        \
         " where table_schema = 'mysql' and table_name = 'haven_recovery'), '')"
 
-/* Undoes the global values that would change the results of haven's queries. Needs no privileges. */
+/* Overrides the global variables that would change the results of haven's queries. Needs no privileges. */
 #define MARIA_SESSION_SQL                                                                                             \
         "set session autocommit = 1, sql_mode = '', slow_query_log = 0, max_statement_time = 0, sql_big_selects = 1," \
         " sql_select_limit = 18446744073709551615, group_concat_max_len = 65536"
 
-/* Errors of a server that cannot use its replication state. */
+/* Error codes of a server that cannot use its replication state. */
 #define MARIA_NO_MASTER_INFO 1201
 #define MARIA_RELAY_LOG_INIT 1380
 
-/* The replication threads of this server; `set` is false when it follows nobody. */
+/* The state of the local server's replication threads. `set` is false if no replication source is
+ * configured. */
 struct maria_slave {
         bool set, io_runs, io_connected, sql_runs;
-        bool drained; /* has executed all that it has received */
+        bool drained; /* The SQL thread has applied the whole relay log. */
         bool by_gtid;
         unsigned io_error, sql_error;
         char io_text[DATA_TEXT], sql_text[DATA_TEXT];
@@ -56,74 +60,83 @@ struct maria_slave {
         char relay_file[256];
         uint64_t relay_at;
         struct gtid_set received;
-        bool received_unknown; /* the position has more domains than a set can hold */
-        const char *filter;    /* name of a replication filter that is in effect; NULL: none */
+        bool received_unknown; /* The received position has more domains than a gtid_set can hold. */
+        const char *filter;    /* Name of a replication filter that is in effect; NULL if there is none. */
         uint32_t behind_seconds;
-        uint32_t delay; /* MASTER_DELAY */
+        uint32_t delay; /* The value of MASTER_DELAY. */
 };
 
-/* What a look has seen of this node's server. */
+/* The state of the local server, as found by the current look. */
 struct maria_server {
-        pid_t pid;   /* who has the data open; 0: nobody */
-        bool hidden; /* somebody whose number cannot be seen from here */
+        pid_t pid;   /* The process that has the data open; 0 if there is none. */
+        bool hidden; /* The data is in use by a process in another PID namespace. */
         bool answers;
-        bool ours;        /* runs with the options that we start it with */
-        char changed[32]; /* a variable that no longer has the value that haven requires; "": none */
+        bool ours; /* The server was started with haven's options. */
+        /* A variable that does not have the value that haven requires; "" if there is none. */
+        char changed[32];
         bool read_only;
-        bool leads; /* takes writes, or has not let go yet of those that it took */
+        bool leads; /* The server accepts writes, or its demotion is incomplete. */
         uint32_t number;
-        struct gtid_set written, applied, all; /* its binary log; what it applied; the later of both */
-        /* confirmations */
-        bool enabled, holds;         /* it waits; nothing but a confirmation, or a person, ends the waiting */
-        bool gave_up;                /* enabled, and waits for nothing since a timeout was over */
-        uint32_t confirming_clients; /* whoever they are */
-        bool foreign_confirms;       /* one of them is not the synchronous replica */
-        uint32_t waiting;            /* commits that wait */
-        uint64_t confirmed, alone;   /* commits, since it was enabled */
-        uint64_t allowed;            /* nodes whose account for confirmations is open */
-        uint64_t confirms, follows;  /* nodes that are connected by either account */
-        uint64_t clone_wanted;       /* nodes that ask for a copy of the data */
-        uint32_t sleeping;           /* threads that wait for room on the disk, */
-        bool oversleeps;             /* which is there again */
+        /* gtid_binlog_pos, gtid_slave_pos, and the later of the two for each domain. */
+        struct gtid_set written, applied, all;
+        /* Semi-synchronous replication on the primary. */
+        /* `enabled`: semi-synchronous replication is on. `holds`: in addition, commits wait until they are
+         * acknowledged or an administrator intervenes. */
+        bool enabled, holds;
+        bool gave_up; /* Enabled, but the server fell back to asynchronous replication after a timeout. */
+        uint32_t confirming_clients; /* Number of semi-synchronous replicas, including external ones. */
+        bool foreign_confirms; /* One of the semi-synchronous replicas does not use a confirm account. */
+        uint32_t waiting;      /* Commits that are waiting for an acknowledgment. */
+        /* Commits with and without an acknowledgment since semi-synchronous replication was enabled. */
+        uint64_t confirmed, alone;
+        uint64_t allowed; /* Nodes whose confirm account is unlocked. */
+        /* Nodes that replicate with their confirm account and with their follow account. */
+        uint64_t confirms, follows;
+        uint64_t clone_wanted; /* Nodes that request a copy of the data. */
+        uint32_t sleeping;     /* Threads that are waiting for disk space. */
+        bool oversleeps;       /* Threads are still waiting although disk space is available again. */
         struct maria_slave slave;
 };
 
-/* What another node's server says, asked without waiting for it. */
+/* A nonblocking connection to another node's server, and the results of the queries on it. */
 struct maria_peer {
         MYSQL *sql;
-        int state;  /* peer.c */
-        int wanted; /* what the library waits for */
+        int state;  /* One of the PEER_* states in peer.c. */
+        int wanted; /* The MYSQL_WAIT_* events that the client library is waiting for. */
         uint64_t began, next;
-        uint64_t heard; /* data_now_ms() of the last answer; 0: none on this connection */
-        /* of a follower */
+        uint64_t heard; /* Time of the last response; 0 if there was none on this connection. */
+        /* Valid if the peer is a replica. */
         struct gtid_set received;
-        uint64_t written; /* transactions of our server when it was asked */
+        uint64_t written; /* gtid_set_sum() of the local binary log when the query was sent. */
         uint32_t behind_seconds;
         bool receives;
-        uint64_t connection, connected; /* its own to our server, by number, and since when it is seen */
-        /* of the owner */
+        /* ID of the replica's replication connection to the local server, and the time at which it was first
+         * seen. */
+        uint64_t connection, connected;
+        /* Valid if the peer is the primary. */
         bool leads, lets_confirm, narrow, asked_events, asked_end, asked_settings;
         uint64_t events_next, settings_next;
 };
 
-/* Another node's server does not let this node in. */
+/* Describes why another node's server refuses connections from this node. */
 struct maria_refusal {
-        unsigned code; /* 0: it does */
+        unsigned code; /* Error code; 0 if connections are not refused. */
         uint64_t since;
-        char text[DATA_TEXT]; /* "" until the refusal has lasted some seconds */
+        char text[DATA_TEXT]; /* Message; "" until the refusal has lasted a few seconds. */
 };
 
+/* The private state of the MariaDB engine (data.own). */
 struct maria {
         struct maria_config config;
-        char server[DATA_PATH];  /* program */
-        char log[DATA_PATH];     /* what a server says that we start */
-        char options[DATA_PATH]; /* for maria_config_filter() */
-        char account[64];        /* by which we look at other servers */
-        char password[33];       /* of all accounts */
-        MYSQL *sql;              /* to our own server */
-        MYSQL *spare;            /* replaces `sql` when the primary refuses a new connection */
+        char server[DATA_PATH];  /* Path of the server executable. */
+        char log[DATA_PATH];     /* File that receives the output of a server that haven starts. */
+        char options[DATA_PATH]; /* Path of the option file that maria_config_filter() writes. */
+        char account[64];        /* Account used to query the servers of other nodes. */
+        char password[33];       /* Password of all of haven's accounts. */
+        MYSQL *sql;              /* Connection to the local server. */
+        MYSQL *spare;            /* Replaces `sql` when the primary refuses a new connection. */
         uint64_t spare_due;
-        char sql_error[DATA_TEXT]; /* of the last question */
+        char sql_error[DATA_TEXT]; /* Error message of the last failed statement. */
         unsigned sql_code;
         struct maria_server now;
         struct maria_peer peer[DATA_NODES_MAX];
@@ -131,77 +144,87 @@ struct maria {
         struct maria_accounts accounts;
         struct maria_readiness readiness;
 
-        /* our own server, as long as it is the same process */
-        MYSQL *lock; /* a connection that keeps all clients from writing, whatever they may; NULL: none does */
-        bool pauses_writes;  /* the primary holds `lock` because of `foreign_confirms` */
-        bool killed_commits; /* by strict.c, since the previous look */
-        uint64_t unlocking;  /* since when it is to let go; 0: it is not */
-        pid_t watched;       /* whose end wakes the loop */
-        pid_t settled;       /* accounts and position were seen to */
-        bool account_lacks;  /* we are not let in: the next start makes an account */
-        bool keep_tail;      /* the next start keeps what was never confirmed */
-        bool starts_full;    /* its disk was full since this start began */
-        bool was_full;       /* somebody may still sleep in it since its disk was full */
-        uint64_t since;      /* since when it starts, ends, or is being made read-only; 0: it is not */
-        off_t log_from;      /* where in the log this start begins */
-        unsigned failed;     /* starts in a row */
-        uint64_t failed_at;  /* the last of them */
-        bool damaged;        /* for its server says that the data is */
+        /* State that applies to the current process of the local server. */
+        /* Connection whose global read lock blocks all writers, even privileged ones; NULL if there is
+         * none. */
+        MYSQL *lock;
+        bool pauses_writes;  /* The primary holds `lock` because of `foreign_confirms`. */
+        bool killed_commits; /* strict.c has killed waiting commits since the previous look. */
+        uint64_t unlocking;  /* Time of the first attempt to release `lock`; 0 if there was none. */
+        pid_t watched;       /* The process whose exit wakes the loop. */
+        pid_t settled;       /* The process for which maria_settle() has completed. */
+        bool account_lacks;  /* The server denies access, so the next start creates haven-data's account. */
+        bool keep_tail;   /* The next start keeps unacknowledged transactions instead of rolling them back. */
+        bool starts_full; /* The disk has been full at some time during this start. */
+        bool was_full;    /* The disk was full, and threads may still be waiting for space. */
+        uint64_t since; /* Time at which the current start, shutdown or demotion began; 0 if there is none. */
+        off_t log_from; /* Offset in `log` at which the output of this start begins. */
+        unsigned failed;    /* Number of consecutive failed starts. */
+        uint64_t failed_at; /* Time of the last failed start. */
+        bool damaged;       /* The server's log reports that the data is corrupt. */
 
-        /* leading */
-        uint64_t waits;                   /* as is.waits in the last look */
-        uint64_t invited[DATA_NODES_MAX]; /* when each replica was asked to acknowledge commits; or 0 */
-        struct gtid_set waits_from;       /* what the server had when it began to wait for them */
-        uint64_t confirmed, confirmed_at; /* progress of confirmations */
+        /* State of a primary. */
+        uint64_t waits; /* is.waits of the last look. */
+        /* Time at which each replica was asked to acknowledge commits, or 0. */
+        uint64_t invited[DATA_NODES_MAX];
+        /* The server's position when it began to wait for the replica in `waits`. */
+        struct gtid_set waits_from;
+        /* Count of acknowledged commits, and the last time that no commit was stuck. */
+        uint64_t confirmed, confirmed_at;
         uint64_t alone;
 
-        /* following */
-        uint8_t owner; /* whom we have been told to follow when `confirm` was tried */
+        /* State of a replica. */
+        uint8_t owner; /* The primary to which `confirm` applies. */
         bool confirm;
-        bool owner_led;        /* when it was last asked for what comes after our data */
-        uint64_t began;        /* when it was last told whom to follow */
-        uint32_t follows_as;   /* number of this server since it follows; 0: not known */
-        struct gtid stray;     /* the last write of somebody else here */
-        struct {               /* the primary's last answer; valid while its peer has `leads` */
-                char *history; /* gtid_binlog_state */
+        bool owner_led;      /* The primary had been promoted before the last attempt to replicate from it. */
+        uint64_t began;      /* Time of the last CHANGE MASTER. */
+        uint32_t follows_as; /* server_id since replication was started; 0 if unknown. */
+        struct gtid stray;   /* The last transaction that a client wrote directly to this replica. */
+        struct { /* The primary's last response; valid while its entry in `peer` has `leads` set. */
+                char *history; /* The primary's gtid_binlog_state. */
                 char recovery[MARIA_RECOVERY];
         } primary;
-        char recovery[MARIA_RECOVERY];    /* of the data here */
-        char cloned_for[MARIA_RECOVERY];  /* the primary's recovery ID that last caused a copy */
-        bool primary_recovered;           /* the two IDs differ */
-        char differs[DATA_TEXT];          /* why the data must be replaced; "": no reason is known */
-        bool conflicts;                   /* the tables differ in a way that the binary log does not show */
-        bool relay_pending;               /* the relay log has transactions that could not be applied */
-        bool relay_lost;                  /* the relay log is unusable */
-        bool idempotent;                  /* slave_exec_mode is IDEMPOTENT, */
-        struct gtid_set idempotent_until; /* until these transactions are applied */
-        bool tail_saved; /* keep.c has saved the transactions that the primary lacks since the last crash */
-        bool redundant;  /* the data that the current copy replaces also exists on the primary */
-        bool may_discard; /* an operator allows the next copy to delete data that is not redundant, if it needs the space */
+        char recovery[MARIA_RECOVERY];    /* Recovery ID of the local data. */
+        char cloned_for[MARIA_RECOVERY];  /* The primary's recovery ID that last caused a full copy. */
+        bool primary_recovered;           /* The primary's recovery ID differs from the local one. */
+        char differs[DATA_TEXT];          /* Why the data must be replaced; "" if no reason is known. */
+        bool conflicts;                   /* The tables differ in a way that the binary log does not show. */
+        bool relay_pending;               /* The relay log has transactions that could not be applied. */
+        bool relay_lost;                  /* The relay log is unusable. */
+        bool idempotent;                  /* slave_exec_mode is temporarily IDEMPOTENT. */
+        struct gtid_set idempotent_until; /* Position at which slave_exec_mode is reset. */
+        bool tail_saved; /* keep.c has saved the transactions that the primary lacks since the last crash. */
+        bool redundant;  /* The data that the current copy replaces also exists on the primary. */
+        /* An operator allows the next copy to delete data that is not redundant, if the copy needs the
+         * space. */
+        bool may_discard;
         bool want_clone;
-        struct { /* of a copy that has come; clone.c asks, peer.c takes the answer */
+        /* End position of a received copy. clone.c requests it from the primary, and peer.c stores the
+         * response. */
+        struct {
                 uint8_t owner;
-                char file[256]; /* of the owner's binary log; "": not read yet */
+                char file[256]; /* Binary log file of the primary; "" if not read yet. */
                 uint64_t at;
-                struct gtid_set position; /* as mariabackup has it, then with what the owner says */
+                /* The position that mariabackup recorded, later merged with the primary's response. */
+                struct gtid_set position;
                 bool answered, known;
         } end;
-        struct {                     /* a copy that the programs here could not read */
-                char why[DATA_TEXT]; /* "": none */
+        struct {                     /* Describes a copy that the local MariaDB release is too old to read. */
+                char why[DATA_TEXT]; /* Error message; "" if there was no such copy. */
                 uint8_t owner;
-                struct timespec program; /* when that was installed */
+                struct timespec program; /* Change time of the mariabackup executable that failed. */
         } too_new;
-        unsigned clones; /* lately */
+        unsigned clones; /* Number of recent full copies. */
         uint64_t cloned_at, give_next;
         unsigned sql_tries;
         uint64_t sql_tried;
 
-        struct gtid_set on_disk; /* while no server runs: how far the data goes */
+        struct gtid_set on_disk; /* End position of the binary log while the server is stopped. */
         bool on_disk_read, on_disk_known, unclean;
-        struct gtid_set note_next; /* note.c */
+        struct gtid_set note_next; /* The position that note.c records next. */
         uint64_t noted_at;
 
-        struct maria_tables tables; /* non-transactional ones */
+        struct maria_tables tables; /* Counts of non-transactional tables. */
         char table_names[240];
         bool tables_unknown;
         uint64_t scan_next;
@@ -212,173 +235,202 @@ static inline struct maria *maria_of(struct data *d)
         return d->own;
 }
 
-/* A delayed replica has acknowledged nothing. It must not apply its relay log early, and fetches the log again instead. */
+/* Returns true for a delayed replica. Such a replica has acknowledged nothing. It must not apply its relay
+ * log early, and fetches the log again instead. */
 static inline bool maria_is_delayed(struct data *d)
 {
         return d->want.delay != 0 || maria_of(d)->now.slave.delay != 0;
 }
 
-/* sql.c: our own server. Nothing that is said here enters its binary log or general log. Texts pasted
- * into statements are names (text_is_name), numbers, addresses and positions; none can end a quote. */
+/* Connects to the local server if necessary (sql.c). Statements on this connection are written to neither the
+ * binary log nor the general log. Strings that are inserted into statements without maria_quote() must be
+ * unable to end a quote: names (text_is_name()), numbers, addresses and positions. */
 bool maria_connect(struct data *d);
-/* Another connection to our own server. NULL, with sql_error and sql_code. */
+/* Opens an additional connection to the local server. Returns NULL and sets `sql_error` and `sql_code` on
+ * failure. */
 MYSQL *maria_open(struct data *d);
 void maria_disconnect(struct maria *m);
-/* After each look: opens or closes `spare`. */
+/* Opens or closes the `spare` connection as needed. Called after each look. */
 void maria_keep_spare(struct data *d);
-/* Locks out all who write, by a connection of its own: one that answers late, and is closed for that, lets nobody in.
- * Waits for what is under way, a second at most. */
+/* Blocks all writers with a global read lock, waiting at most one second for running statements. The lock has
+ * its own connection, so that closing the main connection after a timeout does not release it. */
 bool maria_lock(struct data *d);
 void maria_lock_end(struct maria *m);
-/* False, with sql_error and sql_code. */
+/* Runs a statement. Returns false and sets `sql_error` and `sql_code` on failure. */
 bool maria_do(struct maria *m, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* All rows, to be freed by mysql_free_result(); NULL: failed, as above. */
+/* Runs a query and returns all rows, which the caller must free with mysql_free_result(). Returns NULL and
+ * sets `sql_error` and `sql_code` on failure. */
 MYSQL_RES *maria_ask(struct maria *m, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* Row by row, for what is long or may end with an error after good rows. No other question before it is
- * freed.
- */
+/* Like maria_ask(), but fetches the rows one at a time. Use this for large results, and for results that may
+ * end with an error after valid rows. No other statement may run until maria_read_end() is called. */
 MYSQL_RES *maria_read(struct maria *m, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* Frees the result of maria_read(), which may be NULL. False if an error ended it. */
+/* Frees the result of maria_read(), which may be NULL. Returns false if the query failed or ended with an
+ * error. */
 bool maria_read_end(struct maria *m, MYSQL_RES *result);
-/* The first column of the first row; "" for NULL. False if there is no row. */
+/* Runs a query and copies the first column of the first row to `ret_text`; SQL NULL becomes "". Returns false
+ * if there is no row. */
 bool maria_ask_text(struct maria *m, const char *question, char *ret_text, size_t size);
-/* Quotes a string (') or an identifier (`). False if it is too long. */
+/* Quotes a string (') or an identifier (`). Returns false if the result does not fit. */
 bool maria_quote(const char *name, char quote, char *to, size_t size);
-/* A column of the row by name; "" for NULL and for what is not there. */
+/* Returns a column of the row by name, or "" if the column is NULL or does not exist. */
 const char *maria_column(MYSQL_RES *result, MYSQL_ROW row, const char *name);
 
-/* look.c */
+/* Implements data_engine.look() (look.c). */
 void maria_look(struct data *d);
-/* full.c */
+/* Counts the server threads that are waiting for disk space (full.c). */
 void maria_look_at_room(struct data *d);
-/* Whether it had to be ended: it is started anew. */
+/* Kills the server if it still waits although disk space is available again, so that it is restarted. Returns
+ * true if it did so. */
 bool maria_wake(struct data *d);
-/* Of one that does not answer yet: whether it waits for room, or has done so and was ended. */
+/* Handles a full disk while the server is starting. Returns true if the disk is full, or if it was full and
+ * the server has been killed so that it is restarted. */
 bool maria_starts_asleep(struct data *d);
-/* The last lines of trouble of the server that we started, and what to do about them. */
+/* Explains why the server that haven started has exited, using the first error in its log, and suggests a
+ * fix. Also updates `damaged` and `keep_tail` (why.c). */
 void maria_why_ended(struct data *d, char why[static DATA_TEXT]);
 
-/* peer.c: one turn with the server of each node in `peers`; the others are hung up on. */
+/* Advances the nonblocking queries to the server of each node in the mask `peers`, and disconnects from the
+ * other nodes (peer.c). */
 void maria_peers(struct data *d, uint64_t peers);
-/* Whether something waits for its next answer: a follower has not shown yet that it is complete, or the owner
- * that we may confirm. */
+/* Returns true if the next response of `node` is needed urgently. The primary waits to learn that a replica
+ * has caught up. A replica waits to learn that the primary is promoted and accepts its acknowledgments. */
 bool maria_peer_is_awaited(const struct data *d, uint8_t node);
 
-/* server.c: one step each. */
+/* Starts the server (server.c). With `keep_tail`, crash recovery keeps unacknowledged transactions. */
 enum data_step maria_start(struct data *d, bool keep_tail);
-/* Whether the next maria_start() only reports that the server has ended, and starts nothing. */
+/* Returns true if the next maria_start() will only report that the server has exited, instead of starting
+ * it. */
 bool maria_start_failed(const struct data *d);
-enum data_step maria_await(struct data *d); /* it runs and does not answer yet */
-enum data_step maria_end(struct data *d);   /* a clean end */
-void maria_kill(struct data *d);            /* as if power was lost: what nobody has confirmed stays open */
-/* Accounts, and what it has received before it ended. DATA_DONE: it can follow or lead. */
+enum data_step maria_await(struct data *d); /* Waits for a running server that does not respond. */
+enum data_step maria_end(struct data *d);   /* Takes one step toward a clean shutdown. */
+/* Sends SIGKILL, so that unacknowledged commits stay undecided until crash recovery. */
+void maria_kill(struct data *d);
+/* Prepares a newly started server: creates the accounts and applies the remaining relay log (settle.c).
+ * Returns DATA_DONE when the server can replicate or be promoted. */
 enum data_step maria_settle(struct data *d);
-/* A server that takes writes takes none any more; DATA_DONE: it is read-only and nobody waits in it. It stays
- * locked, against clients that may write all the same, until maria_unlock(): false, not yet. */
+/* Takes one step toward making the primary read-only. Returns DATA_DONE when it is read-only and no commit is
+ * waiting. The global read lock stays in place, to block clients that can bypass read_only, until
+ * maria_unlock() succeeds. */
 enum data_step maria_demote(struct data *d);
+/* Releases the global read lock. Returns false if clients are still waiting to write; call it again later. */
 bool maria_unlock(struct data *d);
-/* Disconnects all clients, and returns their number. */
+/* Disconnects all clients and returns their number. */
 unsigned maria_end_clients(struct maria *m);
+/* Returns a random nonzero number, such as a new server_id. */
 uint32_t maria_number(void);
-/* Without waiting for the owner, whom the server would like to tell. */
+/* Stops the replication I/O thread without waiting for the primary, which the server would otherwise try to
+ * contact. */
 bool maria_stop_receiving(struct maria *m);
 
-/* Executes all that comes, whatever the files leave out (replicate_do_db and its like). To be asked while it executes
- * nothing. */
+/* Clears the replication filters, such as replicate_do_db, that the option files may have set. The SQL thread
+ * must be stopped. */
 bool maria_leave_nothing_out(struct maria *m);
 
-/* relay.c */
-/* Whether the replica has applied every transaction that it is known to have received. */
+/* The relay log (relay.c). */
+/* Returns true if the replica has applied every transaction that it is known to have received. */
 bool maria_relay_is_applied(const struct maria *m);
-/* To be called before a statement that deletes the relay log. Invalidates the data if acknowledged transactions would
- * be lost. False, with data_text(), if that fails. */
+/* Invalidates the data if deleting the relay log would lose acknowledged transactions. Must be called before
+ * any statement that deletes the relay log. Returns false and sets the status text on failure. */
 bool maria_relay_may_discard(struct data *d);
-/* Whether the error of the SQL thread concerns a table that is expected to differ: a MEMORY table, or a table that a
- * crash has affected. The thread then overlooks missing and duplicate rows until maria_relay_end_tolerance() finds that
- * it has caught up. */
+/* Returns true if the error of the SQL thread concerns a table that is expected to differ: a MEMORY table, or
+ * a table that a crash has affected. The thread then ignores missing and duplicate rows until
+ * maria_relay_end_tolerance() finds that it has caught up. */
 bool maria_relay_tolerate(struct data *d);
 void maria_relay_end_tolerance(struct maria *m);
-/* What it has received and confirmed, and not executed: DATA_DONE when nothing is left. To be asked while it
- * receives nothing; it follows nobody afterwards, though it looks so. */
+/* Applies the transactions that the replica has received and acknowledged. Returns DATA_DONE when none is
+ * left. The I/O thread must be stopped. Afterwards the server still shows a replication source, but
+ * replication must be configured again. */
 enum data_step maria_execute_received(struct data *d);
 
-/* crash.c */
-/* Sets on_disk, on_disk_known and unclean. */
+/* Crash detection (crash.c). */
+/* Sets `on_disk`, `on_disk_known` and `unclean` from the files of the stopped server. */
 void maria_read_files(struct data *d);
-/* Updates `tables`; unless `now` is set, only if the last scan is old enough. */
+/* Updates `tables`. Unless `now` is set, does nothing if the last scan is recent. */
 void maria_scan_tables(struct data *d, bool now);
-/* 0, or a negative errno: then the server must not be started. */
+/* Updates the crash markers before a start. Returns 0, or a negative errno, in which case the server must not
+ * be started. */
 int maria_crash_before_start(struct data *d);
 void maria_crash_after_stop(struct data *d);
-/* Whether a crash may have damaged non-transactional tables. */
+/* Returns true if a crash may have damaged non-transactional tables. */
 bool maria_tables_crashed(const struct data_settings *s);
 void maria_crash_forget(const struct data_settings *s);
-/* Records that the data was restored from a backup. 0 or a negative errno. */
+/* Records that the data was restored from a backup. Returns 0 or a negative errno. */
 int maria_crash_mark_restored(const struct data_settings *s);
-/* Before promotion: if tables may be damaged or the data was restored, makes all replicas take a new copy. False, with sql_error. */
+/* Makes all replicas take a new copy if tables may be damaged or the data was restored. Called before a
+ * promotion. Returns false and sets `sql_error` on failure. */
 bool maria_crash_announce(struct data *d);
 
-/* keep.c. The functions that return bool set data_text() when they fail. */
-/* Before crash recovery truncates the binary log: saves the transactions that the primary does not have. */
+/* Preservation of data that may exist on no other node (keep.c). Functions that can fail and return bool set
+ * the status text on failure. */
+/* Saves the transactions that the primary does not have. Must be called before crash recovery truncates the
+ * binary log. */
 bool maria_keep_tail(struct data *d);
-/* Whether each change in the data is on the primary or was saved by maria_keep_tail(). The server must be stopped. */
+/* Returns true if each change in the local data is on the primary or was saved by maria_keep_tail(). The
+ * server must be stopped. */
 bool maria_data_is_redundant(struct data *d);
-/* Records that result for MARIA_OWN/before. */
+/* Marks MARIA_OWN/before as redundant, which allows the next copy to delete it. */
 void maria_keep_mark_redundant(const struct data_settings *s);
-/* Before a copy is received: renames MARIA_OWN/before unless it is marked as redundant. */
+/* Renames MARIA_OWN/before unless it is marked as redundant. Called before a copy is received. */
 bool maria_keep_earlier(struct data *d);
-/* After the data has moved to `kept`: sets aside binary logs outside the data directory. 0 or a negative errno. */
+/* Moves binary logs that are outside the data directory out of the way, after the data has been moved to
+ * `kept`. Returns 0 or a negative errno. */
 int maria_keep_outside_logs(const struct maria_config *c, const char *kept);
 bool maria_keep_relay_log(struct data *d);
 bool maria_is_relay_file(const char *file);
 
-/* events.c */
-/* Rows of database, name, status at the owner. */
+/* Scheduled events (events.c). */
+/* Copies the status of each event from the primary. Each row of `result` holds the database, name and
+ * status. */
 void maria_events_take(struct data *d, MYSQL_RES *result);
-/* This server takes writes now. */
+/* Enables the events and the scheduler after a promotion. */
 void maria_events_begin(struct data *d);
 
-/* lead.c */
+/* Implements data_engine.lead() (lead.c). */
 enum data_step maria_lead(struct data *d);
-/* follow.c */
+/* Implements data_engine.follow() (follow.c). */
 enum data_step maria_follow(struct data *d);
-/* The step while d->want.owner has not been seen to accept writes. */
+/* Sets the status text while d->want.owner has not been seen to accept writes. Returns DATA_AGAIN. */
 enum data_step maria_wait_for_promotion(struct data *d);
 
-/* data.c */
+/* Contents of the data directory: nothing, a database without user data, a database with data, files that are
+ * not a database, or unknown because of an error (data.c). */
 enum maria_data { MARIA_NONE, MARIA_FRESH, MARIA_DATA, MARIA_FOREIGN, MARIA_UNREADABLE };
-/* What lies in the data directory: nothing, a database that nobody has put anything into, data, something
- * that is no database at all. `why` for the last two. */
+/* Classifies the contents of the data directory, which is created if it is missing. Sets `why` for
+ * MARIA_FOREIGN and MARIA_UNREADABLE. */
 enum maria_data maria_data_is(const struct data_settings *s, char why[static DATA_TEXT]);
-/* Whether it was made as a copy of this group's data, or led it once. */
+/* Returns true if the data was copied from this group's primary, or has been this group's primary. */
 bool maria_data_belongs(const struct data_settings *s);
+/* Records that the data belongs to this group. Returns 0 or a negative errno. */
 int maria_data_belongs_now(const struct data_settings *s);
-/* The path of `name` in MARIA_OWN. Returns `path`. */
+/* Writes the path of `name` in MARIA_OWN to `path`, and returns `path`. */
 const char *maria_own(const struct data_settings *s, const char *name, char path[static MARIA_PATH]);
-/* data_copy_void(). False, with data_text(). */
+/* Calls data_copy_void(). Returns false and sets the status text on failure. */
 bool maria_invalidate(struct data *d);
 #define MARIA_TMPDIR (DATA_PATH + 48)
-/* For the environment of a server: a directory of its own for temporary files, which is made. NULL: there is
- * none, and it takes the machine's. Files of options may name another. */
+/* Creates a private directory for the server's temporary files, and returns "TMPDIR=..." for its environment.
+ * Returns NULL if that fails; the server then uses the system's directory. The option files may specify
+ * another directory. */
 char *maria_tmpdir(const struct data_settings *s, char text[static MARIA_TMPDIR]);
-/* A new, empty database. */
+/* Takes one step toward creating a new, empty database. */
 enum data_step maria_create(struct data *d);
-/* clone.c */
-/* Replaces the data by the owner's; what was there is kept in MARIA_OWN/before. */
+/* Full copies of the primary's data (clone.c). */
+/* Takes one step toward replacing the data with a copy of the primary's. The previous data is kept in
+ * MARIA_OWN/before. `why` is the reason to log, and may be NULL. */
 enum data_step maria_clone(struct data *d, const char *why);
-/* At the begin: goes on with a replacement that was interrupted. */
+/* Completes a replacement of the data that was interrupted. Called at startup. Returns 0 or a negative
+ * errno. */
 int maria_clone_resume(struct data *d);
-/* MARIA_OWN/new becomes the data; what was there is moved to MARIA_OWN/`name`. 0, or a negative errno and
- * data_text(). */
+/* Makes MARIA_OWN/new the data, and moves the previous data to MARIA_OWN/`name`. Returns 0, or a negative
+ * errno with the status text set. */
 int maria_take_new(struct data *d, const char *name);
-/* Whether the data is a copy whose position has not been set in the server yet. */
+/* Returns true if the data is a new copy whose GTID position has not been set in the server yet. */
 bool maria_clone_is_fresh(const struct data_settings *s);
-/* That position. False if it cannot be read. */
+/* Reads the GTID position of a new copy. Returns false on failure. */
 bool maria_clone_position(const struct data_settings *s, struct gtid_set *ret_position);
 void maria_clone_settled(const struct data_settings *s);
 
-/* Whether an earlier haven made it by MariaDB 11.1 or later, and did not find where it ends: what the owner had written before
- * was executed once more. */
+/* Returns true if an earlier haven release made the copy with MariaDB 11.1 or later. Such a release did not
+ * find the end position of the copy, so the primary's earlier transactions were applied twice. */
 bool maria_clone_is_doubtful(const struct data_settings *s);
-/* The owner gives copies to who asks. */
+/* Sends a copy of the data to a replica that requests one. Called on the primary. */
 void maria_give_copies(struct data *d);

@@ -1,4 +1,5 @@
-/* network.c - MariaDB binds with IP_FREEBIND, so a replica can listen on a virtual IP before the node has it. */
+/* Computes and verifies the listen addresses of the MariaDB server. MariaDB binds with IP_FREEBIND, so a
+ * replica can listen on a virtual IP before the node has that address. */
 #include "data/mariadb/network.h"
 
 #include "base/text.h"
@@ -10,9 +11,10 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define BIND_LISTS 101100 /* the first version that accepts several addresses */
+#define BIND_LISTS 101100 /* The first version that accepts several addresses. */
 
-/* Binding to an address twice would keep the server from starting, so names are resolved as the server does it. */
+/* Returns true if an entry of bind_address includes `ip`. Names are resolved as the server resolves them,
+ * because binding to an address twice would keep the server from starting. */
 static bool entry_covers(const char *entry, const struct ip *ip)
 {
         const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
@@ -48,7 +50,8 @@ static bool list_covers(const char *list, const struct ip *ip)
         return false;
 }
 
-/* With SO_REUSEADDR, only a listening socket makes bind() fail. */
+/* Returns true if no socket listens on the address. With SO_REUSEADDR, only a listening socket makes bind()
+ * fail. */
 static bool is_unused(const struct ip *ip, uint16_t port)
 {
         struct sockaddr_storage address;
@@ -75,7 +78,8 @@ static void add_if_lacking(const char *list, uint16_t port, const struct ip *ip,
                 text_format(lacking + n, MARIA_BIND - n, "%s%s", n > 0 ? "," : "", text);
 }
 
-/* `list` is a value of bind_address. If it is NULL, the sockets that listen on `port` are examined instead. */
+/* Lists the required addresses that `list`, a value of bind_address, does not cover. If `list` is NULL, the
+ * sockets that listen on `port` are examined instead. */
 static bool find_lacking(const struct data_settings *s, const char *list, uint16_t port,
                          char lacking[static MARIA_BIND])
 {

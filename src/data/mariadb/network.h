@@ -1,20 +1,25 @@
-/* network.h - the addresses that the server listens on, and its use of name servers. */
+/* Determines the addresses that the MariaDB server must listen on, and whether the server depends on DNS. */
 #pragma once
 
 #include "data/mariadb/config.h"
 
 #define MARIA_BIND (DATA_TEXT + (DATA_ADDRESSES_MAX + 1) * IP_TEXT)
 
-/* Writes the addresses that the running server must listen on, but does not, as a comma-separated list. These are the
- * node's own address and the virtual IPs. Returns whether there are any. Never waits for a name server. */
+/* Writes to `lacking` a comma-separated list of the required addresses on which the running server does not
+ * listen. The required addresses are the node's own address and the virtual IPs. Returns true if any is
+ * missing. Never waits for a name server. */
 bool maria_listener_lacks(const struct data_settings *s, uint16_t port, char lacking[static MARIA_BIND]);
-/* The value of bind_address to start the server with. False if the option files need no override. */
+/* Computes the value of bind_address with which to start the server. Returns false if the option files need
+ * no override. */
 bool maria_bind_address(const struct data_settings *s, const struct maria_config *c,
                         char bind[static MARIA_BIND]);
-/* Whether that value has to be "*", because this version of the server accepts only one address. */
+/* Returns true if bind_address would have to be "*", because this version of the server accepts only one
+ * address. */
 bool maria_bind_needs_wildcard(const struct data_settings *s, const struct maria_config *c);
 
-/* The address of a node that the server would look up in DNS when that node connects; NULL: there is none. */
+/* Returns the address of a node that the server would look up in DNS when that node connects, or NULL if
+ * there is none. */
 const char *maria_address_needs_dns(const struct data_settings *s, const struct maria_config *c);
-/* For the server's environment in that case. The default of ten seconds would make replication time out. */
+/* Added to the server's environment if it needs DNS. The default timeout of ten seconds would make
+ * replication time out. */
 #define MARIA_RESOLVER "RES_OPTIONS=timeout:1 attempts:1"

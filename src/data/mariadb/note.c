@@ -1,5 +1,8 @@
-/* "BOOT ROLE GTIDS": boot is the first part of the kernel's boot id; role is 'f' for a follower, 's' for one
- * that writes all that it receives to the disk before it confirms (sync_relay_log = 1), 'l' for a leader. */
+/* Reads and writes the MariaDB engine's note in the state file.
+ *
+ * The format is "BOOT ROLE GTIDS". BOOT is the first part of the kernel's boot ID. ROLE is 'l' for a primary,
+ * 'f' for a replica, and 's' for a replica that syncs each transaction to disk before it acknowledges it
+ * (sync_relay_log = 1). */
 #include "data/mariadb/note.h"
 
 #include "base/file.h"
@@ -65,7 +68,8 @@ static int write_note(struct data *d, const struct note *n)
         return r;
 }
 
-/* Something may wait in it for a confirmation, and be taken back after a crash. */
+/* Returns true if the server may have commits that await an acknowledgment, and that would be rolled back
+ * after a crash. */
 static bool is_owner(const struct maria *m)
 {
         return !m->now.read_only || m->now.enabled;
@@ -81,7 +85,7 @@ static char role_now(struct maria *m)
         return is_owner(m) ? 'l' : role;
 }
 
-/* Of a server that has ended in good order, the files tell it exactly. */
+/* Records the position of a server that has shut down cleanly. Its binary log gives the exact position. */
 static void note_rest(struct data *d, struct note *n)
 {
         const struct maria *m = maria_of(d);
@@ -97,8 +101,8 @@ void maria_note_keep(struct data *d)
         struct maria *m = maria_of(d);
         struct note old = read_note(&d->memory), new = {0};
 
-        /* data that counts no more is another's than what was noted. It may count anew once it has received
-         * all, long before it has executed as much */
+        /* The recorded position does not apply to invalidated data. Such a replica can become synchronous
+         * again as soon as it has received everything, long before it has applied as much. */
         if (d->memory.unproven && old.end.n > 0) {
                 maria_note_forget(d);
                 return;
@@ -109,7 +113,8 @@ void maria_note_keep(struct data *d)
                 note_rest(d, &old);
                 return;
         }
-        /* what waits for its confirmation may be taken back; what a follower lacks yet, it had once */
+        /* Record only a stable position. Waiting commits may be rolled back, and a replica that has just
+         * started may be behind a position that it had before. */
         if (!m->now.answers || !m->now.ours || m->settled == 0 || m->now.waiting > 0 || m->now.sleeping > 0 ||
             d->was.full)
                 return;
@@ -118,7 +123,8 @@ void maria_note_keep(struct data *d)
         if (!changed && data_now_ms() < m->noted_at + EVERY_MS)
                 return;
         new.role = role_now(m);
-        /* a server counts a transaction before that is on the disk: what it had the last time is there now */
+        /* The server reports a transaction before it is on disk, so record the previous position, which is on
+         * disk by now. */
         new.end = m->note_next.n == 0 ? m->now.all : m->note_next;
         m->note_next = m->now.all;
         m->noted_at = data_now_ms();

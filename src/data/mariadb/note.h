@@ -1,25 +1,28 @@
-/* note.h - how far this node's data was when it was last looked at (memory.h, `note`): so a backup
- * that was restored is told from the data that was there, though both bear the same mark. */
+/* Records the GTID position and role of the local MariaDB server in the state file (`note` in memory.h). The
+ * position distinguishes a restored backup from the current data even if both have the same marker (K7). */
 #pragma once
 
 #include "data/mariadb/mariadb.h"
 
 #define MARIA_BOOT 9
 
-/* The first part of the kernel's boot ID. */
+/* Returns the first part of the kernel's boot ID in `boot`. */
 void maria_boot_id(char boot[static MARIA_BOOT]);
-/* Whether the data ends before what is noted. */
+/* Returns true if the server is not the primary and `position` is behind the recorded position. */
 bool maria_note_is_older(struct data *d, const struct gtid_set *position);
-/* Each look; writes it now and then, and when the role changes. */
+/* Updates the record periodically and when the role changes. Called in every look. */
 void maria_note_keep(struct data *d);
-/* Written down before it takes writes. 0 or a negative errno. */
+/* Records the primary role. Must be called before the server accepts writes. Returns 0 or a negative
+ * errno. */
 int maria_note_leads(struct data *d);
-/* Recorded before the server acknowledges anything as a replica. 0 or a negative errno. */
+/* Records the replica role. Must be called before the replica acknowledges anything. Returns 0 or a negative
+ * errno. */
 int maria_note_follows(struct data *d);
-/* Whether it led when it was last looked at. */
+/* Returns true if the last recorded role is that of the primary. */
 bool maria_note_led(const struct data *d);
-/* Other data comes: nothing is known of it. 0 or a negative errno. */
+/* Clears the recorded position, because the data is being replaced. Returns 0 or a negative errno. */
 int maria_note_forget(struct data *d);
-/* At the begin. What a follower has received and not executed is written to the disk late: after the
- * machine's crash its data counts for no set until it is complete again. */
+/* Invalidates the data if the machine crashed while the server was a replica. A replica does not sync its
+ * relay log at once, so it may have lost acknowledged transactions and must catch up again. Called at
+ * startup. */
 void maria_note_judge_crash(struct data *d);

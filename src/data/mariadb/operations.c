@@ -1,3 +1,5 @@
+/* Implements pause, resume, check, rebuild and adopt for MariaDB. Called by operation.c and pause.c in
+ * haven-data. */
 #include "data/mariadb/operations.h"
 #include "data/mariadb/mariadb.h"
 #include "data/mariadb/note.h"
@@ -40,26 +42,28 @@ static enum data_replay replay(struct data *d)
                        : DATA_REPLAY_OTHER;
 }
 
-/* If the statement times out, the server still completes it. */
+/* Stops the SQL thread. If the statement times out, the server still completes it. */
 static enum data_step pause_replay(struct data *d)
 {
         (void)maria_do(maria_of(d), "stop slave sql_thread");
         return DATA_AGAIN;
 }
 
-/* The I/O thread runs, so the server keeps its relay log (relay.c). */
+/* Restarts the SQL thread. The server keeps its relay log, because the I/O thread is still running
+ * (relay.c). */
 static void resume_replay(struct data *d)
 {
         maria_of(d)->now.slave.sql_runs = maria_do(maria_of(d), "start slave sql_thread");
 }
 
-/* No option requires a particular order. */
+/* Checks whether the server can be restarted. No MariaDB option requires the nodes to restart in a particular
+ * order. */
 static bool check(struct data *d, bool *ret_lowers_limits)
 {
         char why[DATA_TEXT];
 
         *ret_lowers_limits = false;
-        if (maria_of(d)->want_clone) { /* a restart would discard the unfinished copy */
+        if (maria_of(d)->want_clone) { /* A restart would discard the unfinished copy. */
                 data_text(d, DATA_RESYNCHRONIZING);
                 return false;
         }
@@ -92,7 +96,9 @@ static bool rebuild_begin(struct data *d, bool accept_loss)
         return true;
 }
 
-/* The removal shows that the primary works. Until then, a failover might need this data, which maria_clone() invalidates. */
+/* Stops replication and waits until the cluster removes this node from the synchronous set. The removal shows
+ * that the primary works. Until then, a failover might need the local data, which maria_clone()
+ * invalidates. */
 static enum data_step leave_set(struct data *d)
 {
         struct maria *m = maria_of(d);
@@ -106,7 +112,8 @@ static enum data_step leave_set(struct data *d)
         return DATA_AGAIN;
 }
 
-/* clone.c does the rest. It deletes the old data only if the disk has no room for both. */
+/* Starts the rebuild, which clone.c completes. The old data is deleted only if the disk has no space for both
+ * copies. */
 static enum data_step rebuild_prepare(struct data *d)
 {
         const struct maria *m = maria_of(d);
@@ -125,7 +132,8 @@ static bool rebuild_is_done(struct data *d)
         return rebuild_has_begun && !maria_of(d)->want_clone;
 }
 
-/* haven-data-copy removes the group's name from the data before it deletes anything. */
+/* Cancels the rebuild if the old data is still intact. haven-data-copy removes the group's name from the data
+ * before it deletes anything, so maria_data_belongs() detects a partial deletion. */
 static bool rebuild_cancel(struct data *d)
 {
         struct maria *m = maria_of(d);
@@ -176,7 +184,8 @@ static bool is_usable(struct data *d)
         return false;
 }
 
-/* A restored server may accept a replica's GTID position although their data differs, so every replica must take a new copy. */
+/* Prepares restored data to become the primary. A restored server may accept a replica's GTID position
+ * although their data differs, so every replica must take a new copy. */
 static enum data_step adopt(struct data *d)
 {
         struct maria *m = maria_of(d);

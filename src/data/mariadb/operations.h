@@ -1,4 +1,4 @@
-/* operations.h - MariaDB's part of the operations in data/operation.h. */
+/* MariaDB's implementation of the `haven database` operations that data/operation.h defines. */
 #pragma once
 
 #include "data/operation.h"

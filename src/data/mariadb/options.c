@@ -1,3 +1,4 @@
+/* The options with which haven-data starts the MariaDB server. */
 #include "data/mariadb/options.h"
 #include "data/mariadb/mariadb.h"
 
@@ -20,8 +21,8 @@ void maria_options_add(struct maria_options *o, const char *format, ...)
         o->used += (size_t)n + 1;
 }
 
-/* The command line overrides the option files, so these need not be edited. The server always starts as a read-only
- * replica. haven-databases(5) lists these options. */
+/* The command line overrides the option files, so haven does not have to edit them. The server always starts
+ * as a read-only replica. haven-databases(5) lists these options. */
 void maria_options_make(const struct data *d, struct maria_options *o, bool keep_tail, bool filtered)
 {
         const struct maria *m = d->own;
@@ -50,25 +51,26 @@ void maria_options_make(const struct data *d, struct maria_options *o, bool keep
         maria_options_add(o, "--log-bin-index=%s", c->log_index);
         if (!c->expires)
                 maria_options_add(o, "--binlog-expire-logs-seconds=259200");
-        maria_options_add(o, "--slave-parallel-threads=0"); /* begin_to_follow() */
+        maria_options_add(o, "--slave-parallel-threads=0"); /* Set later by begin_to_follow(). */
         maria_options_add(o, "--relay-log=" MARIA_RELAY);
         maria_options_add(o, "--relay-log-index=" MARIA_RELAY ".index");
         maria_options_add(o, "--relay-log-info-file=relay-log.info");
         maria_options_add(o, "--master-info-file=master.info");
-        maria_options_add(o, "--relay-log-recovery=0"); /* it would discard acknowledged transactions */
+        /* Recovery would discard acknowledged transactions. */
+        maria_options_add(o, "--relay-log-recovery=0");
         maria_options_add(o, "--log-slave-updates=1");
         maria_options_add(o, "--gtid-strict-mode=1");
-        /* what does not fit is no copy */
+        /* A replica that skips or alters transactions is not a faithful copy. */
         maria_options_add(o, "--slave-skip-errors=OFF");
         maria_options_add(o, "--slave-exec-mode=STRICT");
         maria_options_add(o, "--slave-run-triggers-for-rbr=NO");
         maria_options_add(o, "--replicate-events-marked-for-skip=REPLICATE");
-        /* a statement can have another result on a replica, and nothing would show it */
+        /* A statement can have a different result on a replica, and nothing would reveal that. */
         maria_options_add(o, "--binlog-format=ROW");
         maria_options_add(o, "--loose-debug-no-sync=0");
         maria_options_add(o, "--sync-binlog=1");
         maria_options_add(o, "--innodb-flush-log-at-trx-commit=1");
-        maria_options_add(o, "--flush=1"); /* syncs MyISAM tables after each statement */
+        maria_options_add(o, "--flush=1"); /* Syncs MyISAM tables after each statement. */
         maria_options_add(o, "--slave-net-timeout=5");
         maria_options_add(o, "--rpl-semi-sync-master-enabled=0");
         maria_options_add(o, "--rpl-semi-sync-slave-enabled=0");
@@ -76,7 +78,8 @@ void maria_options_make(const struct data *d, struct maria_options *o, bool keep
         maria_options_add(o, "--rpl-semi-sync-master-wait-point=AFTER_SYNC");
         maria_options_add(o, "--rpl-semi-sync-master-wait-no-slave=1");
         maria_options_add(o, "--rpl-semi-sync-master-timeout=9223372036854775807");
-        /* last, because it can be long, and has_argument() reads only the beginning of the command line */
+        /* This option comes last because it can be long, and has_argument() reads only the beginning of the
+         * command line. */
         if (maria_bind_address(&d->settings, c, bind))
                 maria_options_add(o, "--bind-address=%s", bind);
 }

@@ -1,4 +1,4 @@
-/* options.h - the command line of the server. */
+/* Builds the command line of the MariaDB server. */
 #pragma once
 
 #include "data/engine.h"
@@ -12,7 +12,8 @@ struct maria_options {
         size_t n, used;
 };
 
-/* `filtered`: the server reads the copy of the option files that maria_config_filter() has written. */
+/* Builds the command line in `o`. With `keep_tail`, crash recovery keeps unacknowledged transactions. With
+ * `filtered`, the server reads the copy of the option files that maria_config_filter() has written. */
 void maria_options_make(const struct data *d, struct maria_options *o, bool keep_tail, bool filtered);
 void maria_options_add(struct maria_options *o, const char *format, ...)
         __attribute__((format(printf, 2, 3)));

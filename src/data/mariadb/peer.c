@@ -1,7 +1,7 @@
-/* peer.c - looks at other nodes' servers, which may be gone: nothing here waits for them.
+/* Queries the MariaDB servers of other nodes. Those nodes may be down, so all I/O is nonblocking.
  *
- * The owner asks its followers how much they have received. A follower asks the owner whether it may confirm,
- * and holds a lock there as long as it wants a copy of the data. */
+ * The primary asks its replicas how much they have received. A replica asks the primary whether it may
+ * acknowledge commits, and holds a user lock on the primary for as long as it requests a copy of the data. */
 #include "data/mariadb/mariadb.h"
 
 #include "base/text.h"
@@ -16,12 +16,12 @@
 
 #define EVERY_MS    500
 #define SOON_MS     50
-#define AT_ONCE_MS  20 /* what is awaited and comes within that does not wait for the next look */
+#define AT_ONCE_MS  20 /* Time to wait for an urgent response instead of deferring it to the next look. */
 #define PATIENCE_MS 2500
-#define GREETING_MS 5000 /* the server looks up the client's address first (network.h) */
+#define GREETING_MS 5000 /* Longer, because the server first looks up the client's address (network.h). */
 #define EVENTS_MS   5000
 #define SETTINGS_MS 10000
-#define REFUSED_MS  5000 /* a refusal during a start or a key rotation ends sooner */
+#define REFUSED_MS  5000 /* A refusal during a start or a key rotation ends sooner than this. */
 
 #define ACCESS_DENIED 1045
 #define HOST_BLOCKED  1129
@@ -36,7 +36,8 @@ static void hang_up(struct maria_peer *p)
                 .next = data_now_ms() + EVERY_MS, .connection = p->connection, .connected = p->connected};
 }
 
-/* A server that is not running is no news. One that keeps refusing this node needs an administrator. */
+/* Handles a failed connection attempt. A server that is not running is not reported. A server that keeps
+ * refusing this node is reported, because that needs an administrator. */
 static void connect_failed(struct data *d, struct maria_peer *p)
 {
         struct maria *m = maria_of(d);
@@ -46,7 +47,7 @@ static void connect_failed(struct data *d, struct maria_peer *p)
         bool lacks_tls = code == ACCESS_DENIED && d->settings.tls != DATA_TLS_PREFER &&
                          mysql_get_ssl_cipher(p->sql) == NULL;
 
-        /* an error that precedes the TLS handshake is only quoted in the library's message */
+        /* An error before the TLS handshake appears only in the text of the library's message. */
         if (code == CR_CONNECTION_ERROR && strstr(mysql_error(p->sql), "1129 - ") != NULL)
                 code = HOST_BLOCKED;
         if (code >= CR_MIN_ERROR && code <= CR_MAX_ERROR && code != CR_SSL_CONNECTION_ERROR) {
@@ -65,7 +66,7 @@ static void connect_failed(struct data *d, struct maria_peer *p)
         hang_up(p);
 }
 
-/* Takes the result of a step of connecting. */
+/* Processes the result of one step of a nonblocking connect. */
 static void connect_stepped(struct data *d, struct maria_peer *p, const MYSQL *done)
 {
         struct maria *m = maria_of(d);
@@ -78,7 +79,8 @@ static void connect_stepped(struct data *d, struct maria_peer *p, const MYSQL *d
         }
         m->refusal[p - m->peer] = (struct maria_refusal){0};
         p->state = PEER_READY;
-        p->settings_next = data_now_ms() + PATIENCE_MS; /* after the questions that a failover waits for */
+        /* Defer this query until after those that a failover waits for. */
+        p->settings_next = data_now_ms() + PATIENCE_MS;
 }
 
 static void call(struct data *d, uint8_t node)
@@ -107,7 +109,7 @@ static void call(struct data *d, uint8_t node)
         mysql_options(p->sql, MYSQL_OPT_CONNECT_TIMEOUT, &seconds);
         mysql_options(p->sql, MYSQL_OPT_READ_TIMEOUT, &seconds);
         mysql_options(p->sql, MYSQL_OPT_WRITE_TIMEOUT, &seconds);
-        /* the library reads it until it is connected */
+        /* The library keeps a pointer to the account name until it is connected. */
         text_format(m->account, sizeof(m->account), MARIA_FOLLOW "%s",
                     d->settings.node[d->settings.self].name);
         p->began = data_now_ms();
@@ -122,7 +124,8 @@ static void ask(struct data *d, struct maria_peer *p, bool owner)
         struct maria *m = maria_of(d);
         const char *self = d->settings.node[d->settings.self].name;
         char question[2048];
-        bool listens = m->want_clone && data_job_runs(d); /* clone.c */
+        /* haven-data-copy is waiting for the data (clone.c). */
+        bool listens = m->want_clone && data_job_runs(d);
         int failed = 0;
 
         p->asked_events = owner && m->config.events && data_now_ms() >= p->events_next &&
@@ -140,7 +143,7 @@ static void ask(struct data *d, struct maria_peer *p, bool owner)
                             "select ifnull(binlog_gtid_pos('%s', %llu), 'unknown') as position", m->end.file,
                             (unsigned long long)m->end.at);
         else if (owner)
-                /* locks are counted: one that is ours is not taken again */
+                /* User locks are recursive, so a lock that this session holds must not be taken again. */
                 text_format(
                         question, sizeof(question),
                         "select not @@global.read_only as leads, @@global.gtid_binlog_state as history, " MARIA_RECOVERY_SQL
@@ -163,7 +166,8 @@ static void ask(struct data *d, struct maria_peer *p, bool owner)
                 hang_up(p);
 }
 
-/* False for a late answer of a former primary. */
+/* Stores the primary's GTID history and recovery ID. Returns false for a late response from a former
+ * primary. */
 static bool take_primary(struct data *d, const struct maria_peer *p, MYSQL_RES *result, MYSQL_ROW row)
 {
         struct maria *m = maria_of(d);
@@ -196,7 +200,7 @@ static void take(struct data *d, struct maria_peer *p, MYSQL_RES *result, bool o
                 maria_events_take(d, result);
                 p->events_next = data_now_ms() + EVENTS_MS;
         } else if (p->asked_end && m->end.file[0] == '\0') {
-                /* another copy is on its way by now */
+                /* Ignore the response, because another copy has been started in the meantime. */
         } else if (p->asked_end) {
                 m->end.answered = true;
                 m->end.known = row != NULL && gtid_set_read(maria_column(result, row, "position"), &position);
@@ -236,7 +240,8 @@ bool maria_peer_is_awaited(const struct data *d, uint8_t node)
         return (d->want.wait & ~d->is.complete & (m->now.confirms | m->now.follows) & bit) != 0;
 }
 
-/* What has come of what the library waits for; 0: nothing yet. */
+/* Returns the MYSQL_WAIT_* events that have occurred, of those that the library is waiting for; 0 if none
+ * has. */
 static int happened(const struct maria_peer *p, bool awaited)
 {
         struct pollfd fd = {.fd = (int)mysql_get_socket(p->sql),
@@ -246,7 +251,7 @@ static int happened(const struct maria_peer *p, bool awaited)
 
         bool greeting = p->state == PEER_CONNECTING && (p->wanted & MYSQL_WAIT_READ) != 0;
         if (data_now_ms() > p->began + (greeting ? GREETING_MS : PATIENCE_MS)) {
-                shutdown(fd.fd, SHUT_RDWR); /* with TLS, Connector/C 3.3 ignores the timeout */
+                shutdown(fd.fd, SHUT_RDWR); /* With TLS, Connector/C 3.3 ignores the timeout. */
                 return MYSQL_WAIT_TIMEOUT;
         }
         if (poll(&fd, 1, awaited ? AT_ONCE_MS : 0) <= 0)
@@ -266,7 +271,8 @@ static void make_nonblocking(MYSQL *sql)
                 fcntl(fd, F_SETFL, flags | O_NONBLOCK);
 }
 
-/* One step of what is under way. False: it has to wait, or has ended. */
+/* Advances the current connection attempt or query. Returns false if it has to wait, or if the connection was
+ * closed. */
 static bool go_on(struct data *d, struct maria_peer *p, bool owner)
 {
         MYSQL_RES *result = NULL;

@@ -1,3 +1,4 @@
+/* Periodic checks of the MariaDB server's option files and settings, which haven-data reports as warnings. */
 #include "data/mariadb/readiness.h"
 #include "data/mariadb/mariadb.h"
 #include "data/mariadb/network.h"
@@ -12,13 +13,14 @@
 #include <unistd.h>
 
 #define CHECK_MS    10000
-#define COMPARED_MS 35000 /* an older comparison is no longer reported */
-#define FLOWING_MS  100   /* commits are not stuck if one was acknowledged this recently */
+#define COMPARED_MS 35000 /* The result of a comparison is reported for at most this long. */
+#define FLOWING_MS  100   /* Commits are not stuck if one was acknowledged this recently. */
 #define CHECKSUM    "options-checksum"
 #define VALIDATION  "options-validation"
 
-/* The server program runs only after a change, because it loads all plugins. An invalid file is validated repeatedly,
- * because installing a plugin can make it valid. */
+/* Processes the result of the checksum or validation job. Validation runs only after the options have
+ * changed, because it loads all plugins. Invalid options are validated repeatedly, because installing a
+ * plugin can make them valid. */
 static void take_job(struct data *d)
 {
         struct maria_readiness *r = &maria_of(d)->readiness;
@@ -73,7 +75,8 @@ static void find_obstacle(struct data *d, const char *variable, bool has_tls, ch
                             d->settings.user, d->settings.ca, data_error_text(errno));
 }
 
-/* Connections that were opened before TLS was required would stay unencrypted. */
+/* Closes the connections of haven's accounts. Connections that were opened before TLS was required would
+ * otherwise stay unencrypted. */
 static void close_unencrypted(struct maria *m)
 {
         MYSQL_RES *result =
@@ -84,8 +87,9 @@ static void close_unencrypted(struct maria *m)
         mysql_free_result(result);
 }
 
-/* The option files may have changed since the server started, so only the server knows its filters. They are fixed at
- * startup. The statement would block behind commits that are stuck waiting for a replica. */
+/* Reads the binary log filters from the server, because the option files may have changed since it started.
+ * The filters are fixed at startup. The query is deferred while commits are stuck waiting for a replica,
+ * because it would block behind them. */
 static void read_filter(struct maria *m)
 {
         struct maria_readiness *r = &m->readiness;
@@ -149,7 +153,7 @@ void maria_readiness_check(struct data *d)
         struct maria_readiness *r = &m->readiness;
         uint64_t now = data_now_ms();
 
-        /* no check delays a promotion */
+        /* Skip the checks during a role change, so that they do not delay a promotion. */
         if (m->now.answers && m->settled == m->now.pid && (d->want.goal == DATA_LEAD) == m->now.leads) {
                 check_files(d);
                 if (now >= r->next)

@@ -1,12 +1,14 @@
-/* readiness.h - finds the faults in a server's configuration that would show only at its next start or promotion. */
+/* Finds faults in a MariaDB server's configuration that would otherwise appear only at its next start or
+ * promotion. */
 #pragma once
 
 #include "data/engine.h"
 
 #include <mysql.h>
 
-/* The settings that clients notice after a failover, and the plugins. Needs no privileges. The variable system_time_zone
- * cannot be compared, because its value depends on whether the server was started in summer or in winter. */
+/* Queries the plugins and the settings that clients would notice after a failover. Needs no privileges. The
+ * variable system_time_zone cannot be compared, because its value depends on whether the server was started
+ * in summer or in winter. */
 #define MARIA_SETTINGS_SQL                                                                                      \
         "select lower(variable_name), ifnull(variable_value, '') from information_schema.global_variables"      \
         " where variable_name in ('autocommit', 'auto_increment_increment', 'character_set_server',"            \
@@ -23,19 +25,18 @@
         " from information_schema.plugins where plugin_status = 'ACTIVE' and plugin_library is not null"
 
 struct maria_readiness {
-        uint64_t next,
-                files_next;     /* data_now_ms() of the next checks of the server and of its option files */
-        uint64_t compared;      /* when `different` was determined */
-        pid_t server;           /* the process that `promotion` and `restart` describe */
-        pid_t filter_server;    /* the process that `filter` describes */
-        char filter[DATA_TEXT]; /* its binary log filter, as an option; "": none */
-        pid_t job;              /* our process in d->side; 0: none */
-        char checksum[48];      /* of the options that were validated last */
+        uint64_t next, files_next; /* Times of the next checks of the server and of its option files. */
+        uint64_t compared;         /* Time at which `different` was determined. */
+        pid_t server;              /* The process that `promotion` and `restart` describe. */
+        pid_t filter_server;       /* The process that `filter` describes. */
+        char filter[DATA_TEXT];    /* The server's binary log filter, as an option; "" if there is none. */
+        pid_t job;                 /* Process ID of this module's job in d->side; 0 if there is none. */
+        char checksum[48];         /* Checksum of the options that were validated last. */
         char config[DATA_TEXT], promotion[DATA_TEXT], restart[DATA_TEXT],
-                different[DATA_TEXT]; /* "": no warning */
+                different[DATA_TEXT]; /* Warning messages; "" means no warning. */
 };
 
-/* Repeats the checks that are due, and reports the warnings of this turn. */
+/* Runs the checks that are due, and reports the warnings for this loop iteration. */
 void maria_readiness_check(struct data *d);
-/* Takes the primary's answer to MARIA_SETTINGS_SQL. */
+/* Compares the primary's result of MARIA_SETTINGS_SQL with that of the local server. */
 void maria_readiness_compare(struct data *d, uint8_t primary, MYSQL_RES *theirs);

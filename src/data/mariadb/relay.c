@@ -1,4 +1,4 @@
-/* relay.c - transactions that a replica has received and acknowledged, but not yet applied.
+/* Handles the transactions that a MariaDB replica has received and acknowledged, but not yet applied.
  *
  * A server that replicates by GTID deletes its relay log when replication starts, and fetches the
  * transactions again. If the primary is gone, the relay log is their only copy. They are therefore applied
@@ -17,22 +17,23 @@
 #include <sys/stat.h>
 
 #define FIRST_EVENT   4
-#define HEADERS_MOST  1024 /* size of a relay log file without transactions */
+#define HEADERS_MOST  1024 /* Maximum size of a relay log file without transactions. */
 #define KEY_NOT_FOUND 1032
 #define DUPLICATE_KEY 1062
 
-/* The search for the first transaction that is complete and not applied yet. */
+/* State of the search for the first transaction that is complete and not yet applied. */
 struct search {
-        char file[256]; /* of the transaction that is being examined */
-        uint64_t at;    /* 0: all transactions so far are applied */
-        bool one_event; /* it consists of one statement and has no COMMIT */
+        char file[256]; /* Relay log file of the transaction that is being examined. */
+        uint64_t at;    /* Offset of that transaction; 0 if all transactions so far are applied. */
+        bool one_event; /* The transaction is a single statement without a COMMIT. */
         bool found;
-        bool interrupted;           /* the connection to the server failed: the search must be repeated */
-        char unreadable[DATA_TEXT]; /* why the result is unknown; "": it is known */
+        bool interrupted;           /* The connection to the server failed, so the search must be repeated. */
+        char unreadable[DATA_TEXT]; /* Why the relay log cannot be read; "" if it can. */
 };
 
-/* The binary log is no proof by sequence number alone, because a local write on the replica takes the number
- * of the primary's next transaction. After a crash, it can be one statement ahead of gtid_slave_pos. */
+/* Returns true if the replica has applied `g`. In the binary log, only an exact match counts, because a local
+ * write on the replica takes the sequence number of the primary's next transaction. The binary log must be
+ * checked because, after a crash, it can be one statement ahead of gtid_slave_pos. */
 static bool is_applied(const struct maria *m, struct gtid g)
 {
         return gtid_set_reaches(&m->now.applied, &(struct gtid_set){.n = 1, .at = {g}}) ||
@@ -52,7 +53,8 @@ bool maria_relay_is_applied(const struct maria *m)
         return !m->now.slave.received_unknown && are_applied(m, &m->now.slave.received);
 }
 
-/* "BEGIN GTID 0-7-12", or without BEGIN for a statement that stands alone. */
+/* Records the start of a transaction that is not applied yet. The event reads "BEGIN GTID 0-7-12", or lacks
+ * BEGIN for a standalone statement. */
 static void examine_gtid_event(const struct maria *m, const char *file, MYSQL_ROW row, struct search *s)
 {
         const char *at = strstr(row[5], "GTID ");
@@ -70,13 +72,14 @@ static void examine_gtid_event(const struct maria *m, const char *file, MYSQL_RO
 
 static bool ends_transaction(MYSQL_ROW row, const struct search *s)
 {
-        if (strncmp(row[2], "Query", 5) == 0) /* including Query_compressed */
+        if (strncmp(row[2], "Query", 5) == 0) /* Includes Query_compressed. */
                 return s->one_event || strcmp(row[5], "COMMIT") == 0 || strcmp(row[5], "ROLLBACK") == 0;
         return strcmp(row[2], "Gtid") == 0 || strcmp(row[2], "Xid") == 0 || strcmp(row[2], "XA_prepare") == 0;
 }
 
-/* The last transaction may be incomplete; it was not acknowledged. If the server was killed while it wrote an
- * event, the listing ends with an error at that event. Any other error hides transactions. */
+/* Searches one relay log file. The last transaction may be incomplete, in which case it was not acknowledged.
+ * If the server was killed while it wrote an event, the listing ends with an error at that event. Any other
+ * error may hide transactions. */
 static void search_file(struct data *d, const char *file, uint64_t from, struct search *s)
 {
         struct maria *m = maria_of(d);
@@ -121,7 +124,7 @@ static FILE *open_index(struct data *d, char path[static BINLOG_PATH], struct se
         return index;
 }
 
-/* Searches from the position at which the server stopped applying. */
+/* Searches the files in the relay log index, from the position at which the server stopped applying. */
 static void search_index(struct data *d, struct search *s)
 {
         const struct maria_slave *slave = &maria_of(d)->now.slave;
@@ -149,7 +152,8 @@ static void search_index(struct data *d, struct search *s)
         fclose(index);
 }
 
-/* A server that has lost its master.info file ignores its relay log. */
+/* Checks for unapplied relay log files on a server without a replication source. A server that has lost its
+ * master.info file ignores its relay log. */
 static void search_orphaned_files(struct data *d, struct search *s)
 {
         char path[BINLOG_PATH];
@@ -182,7 +186,7 @@ static struct search find_received(struct data *d)
         char applied[GTID_TEXT];
         struct search s = {0};
 
-        /* the SQL thread may still have been running when the position was last read */
+        /* The SQL thread may still have been running when the position was last read. */
         if (!maria_ask_text(m, "select @@global.gtid_slave_pos", applied, sizeof(applied)))
                 return (struct search){.interrupted = true};
         gtid_set_read(applied, &m->now.applied);
@@ -196,7 +200,8 @@ static struct search find_received(struct data *d)
         return s;
 }
 
-/* "Could not execute Update_rows_v1 event on table shop.cart; Can't find record in 'cart', ..." */
+/* Finds the storage engine of the table in an error such as "Could not execute Update_rows_v1 event on table
+ * shop.cart; Can't find record in 'cart', ...". */
 static bool find_engine_of_failed_table(struct maria *m, char *engine, size_t size)
 {
         const char *at = strstr(m->now.slave.sql_text, " event on table ");
@@ -249,7 +254,8 @@ static bool loss_is_accepted(const struct data *d)
         return d->want.goal == DATA_LEAD && d->want.begin != DATA_KEPT;
 }
 
-/* The relay log cannot be applied, and the next step deletes it. */
+/* Handles a relay log that cannot be applied, and that the next step will delete. Invalidates the data unless
+ * the loss was accepted. */
 static enum data_step give_up(struct data *d, const char *why)
 {
         struct maria *m = maria_of(d);
@@ -270,9 +276,9 @@ static enum data_step give_up(struct data *d, const char *why)
         return d->is.data == DATA_COPY_MARKED ? DATA_AGAIN : DATA_DONE;
 }
 
-/* Repeats the search until it finds nothing, because parallel workers may have left gaps. A single thread
- * applies the log: with parallel workers, starting at a relay log position crashes the server. A delay is
- * removed. */
+/* The search is repeated until it finds nothing, because parallel workers may have left gaps. A single thread
+ * applies the log, because starting parallel workers at a relay log position crashes the server. Any
+ * replication delay is removed. */
 enum data_step maria_execute_received(struct data *d)
 {
         struct maria *m = maria_of(d);
@@ -295,7 +301,8 @@ enum data_step maria_execute_received(struct data *d)
         bool failed = slave->sql_error != 0 && !maria_relay_tolerate(d);
         if (failed && loss_is_accepted(d))
                 return give_up(d, slave->sql_text);
-        if (failed && d->want.goal != DATA_LEAD) /* the primary sends it again: maria_relay_may_discard() */
+        /* The primary will send the transaction again; see maria_relay_may_discard(). */
+        if (failed && d->want.goal != DATA_LEAD)
                 return DATA_DONE;
         if (!maria_do(m, "set global slave_parallel_threads = 0") ||
             !maria_do(
@@ -308,7 +315,7 @@ enum data_step maria_execute_received(struct data *d)
                 data_text(d, "cannot apply the relay log: %s", m->sql_error);
                 return DATA_FAILED;
         }
-        /* some errors are temporary, so the thread was started again in any case */
+        /* Some errors are temporary, so the thread was restarted even after an error. */
         if (failed)
                 data_text(d, "cannot apply the relay log: %s", slave->sql_text);
         else
@@ -322,7 +329,7 @@ bool maria_relay_may_discard(struct data *d)
 
         if (d->is.data != DATA_COPY_MARKED || (!m->relay_pending && maria_relay_is_applied(m)))
                 return true;
-        /* only a replica that is connected by this account acknowledges anything */
+        /* Only a replica that uses its confirm account has acknowledged anything. */
         if (!m->relay_pending && strncmp(m->now.slave.user, MARIA_CONFIRM, strlen(MARIA_CONFIRM)) != 0)
                 return true;
         data_event(

@@ -1,4 +1,4 @@
-/* server.c - starts our server, lets it come to itself, makes it read-only, ends it. */
+/* Starts, demotes and stops the local MariaDB server on behalf of haven-data. */
 #include "data/mariadb/files.h"
 #include "data/mariadb/mariadb.h"
 #include "data/mariadb/options.h"
@@ -17,7 +17,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define START_SECONDS  300 /* a large database that crashed reads its log first */
+#define START_SECONDS  300 /* Allows for crash recovery of a large database. */
 #define STOP_SECONDS   120
 #define START_AGAIN_MS 5000
 #define DEMOTE_MS      1500
@@ -25,7 +25,8 @@
 #define UNLOCK_MOST_MS 5000
 #define LOG_MOST       (10 << 20)
 
-/* what a server says that does not know us, the last one where anybody is let in for nothing */
+/* Errors of a server that lacks haven-data's account. NO_RIGHT occurs if the server admits anonymous
+ * users. */
 #define DENIED                  1045
 #define DENIED_WITHOUT_PASSWORD 1698
 #define NO_RIGHT                1227
@@ -40,8 +41,8 @@ uint32_t maria_number(void)
         return number;
 }
 
-/* A server that was made by an older release may lack the account of the user that it runs as: it is made by
- * the server itself, before anybody is let in. */
+/* Writes an init file that creates the account of the server's system user, which a database from an older
+ * MariaDB release may lack. The server runs the file before it accepts connections. */
 static int write_account(struct data *d, char path[static DATA_PATH + 32])
 {
         text_format(path, DATA_PATH + 32, "%s/haven.account", d->settings.data);
@@ -63,7 +64,8 @@ static off_t log_size(const struct maria *m)
         return stat(m->log, &st) == 0 ? st.st_size : 0;
 }
 
-/* A new copy of the data does not contain a subdirectory for the binary log. */
+/* Prepares the option file, the log directories and the crash markers. The directories must be created
+ * because a new copy of the data has no subdirectory for the binary log. */
 static bool prepare_start(struct data *d, bool *ret_filtered)
 {
         struct maria *m = maria_of(d);
@@ -112,7 +114,7 @@ enum data_step maria_start(struct data *d, bool keep_tail)
                 data_text(d, "the server failed to start: %s", why);
                 return DATA_FAILED;
         }
-        /* until then people can read why */
+        /* Delay the next attempt, so that operators can read the error in the status. */
         if (m->failed > 1 && data_now_ms() < m->failed_at + START_AGAIN_MS)
                 return DATA_FAILED;
         if (!prepare_start(d, &filtered))
@@ -143,7 +145,8 @@ static uint32_t seconds_or(uint32_t seconds, uint32_t otherwise)
         return seconds != 0 ? seconds : otherwise;
 }
 
-/* An error from the server also shows that it has finished starting. */
+/* Returns true if the server has finished starting. An error from the server shows this as well as a result
+ * does. */
 static bool is_ready(const struct maria *m)
 {
         return m->now.answers ||
@@ -153,7 +156,7 @@ static bool is_ready(const struct maria *m)
 enum data_step maria_await(struct data *d)
 {
         struct maria *m = maria_of(d);
-        /* A server that has served is judged by the probe, which outlasts a slow answer. */
+        /* Once a server has been up, rely on the hang probe, which does not time out on a slow response. */
         bool unreachable =
                 m->sql_code == CR_CONNECTION_ERROR || (d->is.role == DATA_ROLE_STARTING && !is_ready(m));
         uint64_t waited = unreachable ? d->silent_ms : d->stalled_ms;
@@ -168,7 +171,7 @@ enum data_step maria_await(struct data *d)
         }
         if (maria_starts_asleep(d))
                 return DATA_AGAIN;
-        /* The core decides about a hung primary, because it knows whether a replica can take over. */
+        /* haven-core decides about a hung primary, because it knows whether a replica can take over. */
         if (d->is.role == DATA_ROLE_LEADER ||
             waited < seconds_or(d->settings.start_timeout, START_SECONDS) * UINT64_C(1000)) {
                 if (d->silent_ms > 3000)
@@ -195,7 +198,8 @@ void maria_kill(struct data *d)
         maria_lock_end(m);
 }
 
-/* A server that is told to end while it starts may hang for ever: it waits for a thread that has ended. */
+/* SIGTERM is sent only after the server has finished starting. A server that gets the signal during startup
+ * can hang forever, waiting for a thread that has already exited. */
 enum data_step maria_end(struct data *d)
 {
         static pid_t told;
@@ -227,16 +231,17 @@ bool maria_stop_receiving(struct maria *m)
         MYSQL_RES *result =
                 maria_ask(m, "select id from information_schema.processlist where command = 'Slave_IO'");
 
-        /* one that is told to stop calls the owner first, who may be cut off; one that is killed does not */
+        /* Kill the I/O thread first. On STOP SLAVE, the thread would contact the primary, which may be
+         * unreachable. */
         for (MYSQL_ROW row; result != NULL && (row = mysql_fetch_row(result)) != NULL;)
                 maria_do(m, "kill connection %s", row[0]);
         mysql_free_result(result);
         return maria_do(m, "stop slave io_thread");
 }
 
-/* --- making it read-only --- */
+/* Demotion: making the server read-only. */
 
-/* Returns how many there were. */
+/* Kills each listed connection, frees the list, and returns the number of connections. */
 static unsigned end_each(struct maria *m, MYSQL_RES *connections)
 {
         unsigned n = 0;
@@ -247,7 +252,8 @@ static unsigned end_each(struct maria *m, MYSQL_RES *connections)
         return n;
 }
 
-/* Scheduled statements (events.c) are among them: their threads are named after the scheduler until they begin. */
+/* Selects the client sessions. These include scheduled events (events.c), whose threads have the user
+ * event_scheduler until they begin to execute. */
 #define OF_CLIENTS                                                                                           \
         " from information_schema.processlist where id not in (connection_id(), %lu) and"                    \
         " user not like 'haven:%%' and user <> 'system user' and"                                            \
@@ -263,8 +269,8 @@ unsigned maria_end_clients(struct maria *m)
         return end_each(m, maria_ask(m, "select id" OF_CLIENTS " and command <> 'Killed'", locker(m)));
 }
 
-/* Nothing can be locked while a statement runs. One that is writing itself down is left alone: ended now, it
- * would stay here without a confirmation. */
+/* Kills long-running statements, which would block the global read lock. A statement that is committing is
+ * spared, because killing it would complete the commit without an acknowledgment. */
 static void end_long_statements(struct maria *m)
 {
         end_each(m,
@@ -287,7 +293,8 @@ static bool somebody_waits(struct maria *m)
         return waits;
 }
 
-/* Ends who waits for the lock. False: somebody did, or that is not known. */
+/* Kills the sessions that are waiting for the lock. Returns true only if there were none; returns false if
+ * the query fails. */
 static bool nobody_wants_to_write(struct maria *m)
 {
         MYSQL_RES *waiting = maria_ask(
@@ -297,8 +304,9 @@ static bool nobody_wants_to_write(struct maria *m)
         return waiting != NULL && end_each(m, waiting) == 0;
 }
 
-/* Who waits for the lock wants to write, and must not do it here: one that is ended may still get the lock
- * before it notices, so they have to be gone. */
+/* A session that is waiting for the lock wants to write, which must not happen on this server. A killed
+ * session may still get the lock before it notices the kill, so the lock is released only when all such
+ * sessions are gone. */
 bool maria_unlock(struct data *d)
 {
         struct maria *m = maria_of(d);
@@ -322,8 +330,9 @@ bool maria_unlock(struct data *d)
         return false;
 }
 
-/* read_only is for ordinary clients; many are allowed to write in spite of it, the lock stops them, too. Both
- * wait for what is under way. */
+/* Blocks all writes, and returns true if no commit is waiting for an acknowledgment. read_only stops ordinary
+ * clients, and the global read lock also stops the many accounts that may bypass read_only. Both wait for
+ * running statements. */
 static bool lock_out(struct data *d)
 {
         struct maria *m = maria_of(d);
@@ -339,8 +348,8 @@ static bool lock_out(struct data *d)
         return !somebody_waits(m);
 }
 
-/* Commits that nobody will confirm any more end with the server only, and are taken back when it starts as a
- * follower. Clients come back through the group's address. */
+/* Commits that no replica will acknowledge can be ended only by killing the server. They are rolled back when
+ * the server starts as a replica. Clients reconnect through the group's virtual IP. */
 enum data_step maria_demote(struct data *d)
 {
         struct maria *m = maria_of(d);

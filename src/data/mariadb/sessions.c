@@ -1,3 +1,5 @@
+/* Probes the MariaDB server for hangs, and disconnects clients that keep a replica from applying changes or
+ * from being promoted. */
 #include "data/mariadb/sessions.h"
 
 #include "base/text.h"
@@ -46,7 +48,8 @@ void maria_report_seen(struct data *d)
                 }
 }
 
-/* FLUSH TABLES WITH READ LOCK and BACKUP STAGE block the promotion itself, and every write after it. */
+/* Returns true if a session holds FLUSH TABLES WITH READ LOCK or BACKUP STAGE. These block the promotion
+ * itself, and every write after it. */
 static bool are_writes_locked(struct maria *m)
 {
         return !maria_do(
@@ -55,7 +58,8 @@ static bool are_writes_locked(struct maria *m)
                m->sql_code == LOCK_WAIT_TIMEOUT;
 }
 
-/* Parallel workers also wait for each other's row locks, so those count only if a client holds them. */
+/* Returns true if a replication thread is waiting for a lock. Parallel workers also wait for each other's row
+ * locks, so row locks count only if a client holds them. */
 static bool is_apply_blocked(struct maria *m)
 {
         static const char question[] =
@@ -71,7 +75,8 @@ static bool is_apply_blocked(struct maria *m)
         return maria_ask_text(m, question, row, sizeof(row));
 }
 
-/* Without a plugin, MariaDB does not show who holds a metadata lock, so all clients are disconnected. */
+/* Without a plugin, MariaDB does not show which session holds a metadata lock, so all clients are
+ * disconnected. */
 unsigned maria_unblock(struct data *d)
 {
         struct maria *m = maria_of(d);

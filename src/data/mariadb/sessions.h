@@ -1,10 +1,10 @@
-/* sessions.h - the probe of a MariaDB server, and the sessions that delay its promotion. */
+/* The hang probe for a MariaDB server, and the handling of client sessions that delay a promotion. */
 #pragma once
 
 #include "data/engine.h"
 
-/* As in struct data_engine. */
+/* Implement probe() and unblock() of struct data_engine. */
 bool maria_probe(struct data *d);
 unsigned maria_unblock(struct data *d);
-/* Fills d->seen from the look that has just ended. */
+/* Fills in d->seen from the results of the current look. */
 void maria_report_seen(struct data *d);

@@ -1,12 +1,14 @@
-/* settle.c - prepares each run of the server before it replicates or accepts writes: accounts, the position of a
- * new copy, and the relay log. Afterwards, it restores the variables that replication depends on. */
+/* Prepares each new MariaDB server process before it replicates or accepts writes: creates the accounts, sets
+ * the position of a new copy, and applies the relay log. Afterwards, keeps restoring the variables that
+ * replication depends on. */
 #include "data/mariadb/mariadb.h"
 
 #include "base/text.h"
 
 #include <string.h>
 
-/* A copy brings no binary log. An older one may lie in another directory. */
+/* Sets the GTID position of a new copy. A copy includes no binary log, but an old one may remain in another
+ * directory, so the binary log is reset. */
 static bool take_position(struct data *d)
 {
         struct maria *m = maria_of(d);
@@ -20,13 +22,13 @@ static bool take_position(struct data *d)
                           "cannot read the GTID position of the copied data from xtrabackup_binlog_info");
                 return false;
         }
-        if (position.n == 0) { /* the primary had not logged any transaction yet */
+        if (position.n == 0) { /* The primary had not logged any transaction yet. */
                 maria_clone_settled(&d->settings);
                 return true;
         }
         if (!maria_do(m, "stop slave") || !maria_do(m, "reset slave all") || !maria_do(m, "reset master") ||
             !maria_do(m, "set global gtid_slave_pos = '%s'", gtid_set_write(&position, text, sizeof(text))) ||
-            /* who follows this server one day may begin where the copy ends */
+            /* Allow a future replica of this server to start at the end of the copy. */
             !maria_do(m, "set global gtid_binlog_state = '%s'", text))
                 return false;
         maria_clone_settled(&d->settings);
@@ -40,8 +42,9 @@ bool maria_leave_nothing_out(struct maria *m)
                            " global replicate_wild_do_table = '', global replicate_wild_ignore_table = ''");
 }
 
-/* The first use of a MEMORY table after a start writes a TRUNCATE to the binary log, unless the session is not
- * logged. On a replica, that statement would take the GTID of one of the primary's transactions. */
+/* Opens each MEMORY table in haven's unlogged session. The first use of such a table after a start writes a
+ * TRUNCATE to the binary log, unless logging is off for the session. On a replica, that statement would take
+ * the GTID of one of the primary's transactions. */
 static void open_memory_tables(struct maria *m)
 {
         char schema[2 * NAME_LEN], table[2 * NAME_LEN];
@@ -56,7 +59,8 @@ static void open_memory_tables(struct maria *m)
         mysql_free_result(result);
 }
 
-/* SET GLOBAL or an init_file can undo what the command line has set. */
+/* Restores the variables that haven requires, because SET GLOBAL or an init_file can undo what the command
+ * line has set. */
 static enum data_step restore_variables(struct data *d)
 {
         struct maria *m = maria_of(d);
@@ -93,7 +97,7 @@ enum data_step maria_settle(struct data *d)
         m->failed = 0;
         m->damaged = false;
         m->keep_tail = false;
-        /* a server that leads is adopted as it is, but for the passwords */
+        /* A running primary is taken over unchanged, except for haven's accounts. */
         if (!maria_make_accounts(d) || (m->now.read_only && !take_position(d)) ||
             (m->now.read_only && !s->io_runs && !s->sql_runs && !maria_leave_nothing_out(m))) {
                 data_text(d, "cannot prepare the server for replication: %s", m->sql_error);

@@ -1,4 +1,4 @@
-/* sql.c - questions to our own server, over its socket. */
+/* Runs SQL statements on the local MariaDB server, over its Unix socket. */
 #include "data/mariadb/mariadb.h"
 
 #include "base/text.h"
@@ -25,8 +25,9 @@ static void note_error(struct maria *m, MYSQL *sql)
         text_clean(m->sql_error);
 }
 
-/* The server knows us by the user that both run as. The session must not inherit global values that were chosen for
- * applications, and must not be logged, because CHANGE MASTER contains a password. NULL, with sql_error and sql_code. */
+/* The server authenticates haven-data by the system user that both run as. The session must not inherit
+ * global values that were chosen for applications, and must not be logged, because CHANGE MASTER contains a
+ * password. */
 MYSQL *maria_open(struct data *d)
 {
         static const char settings[] = MARIA_SESSION_SQL
@@ -66,8 +67,9 @@ bool maria_connect(struct data *d)
         return m->sql != NULL;
 }
 
-/* One late answer costs the main connection, and the server may refuse a new one: privileged clients can take the slot that
- * MariaDB reserves, and restoring a dump can remove haven's account. */
+/* The primary keeps a spare connection because one slow response closes the main connection, and the server
+ * may refuse a new one. Privileged clients can take the slot that MariaDB reserves, and restoring a dump can
+ * remove haven's account. */
 void maria_keep_spare(struct data *d)
 {
         struct maria *m = maria_of(d);
@@ -77,7 +79,8 @@ void maria_keep_spare(struct data *d)
                 if (m->spare != NULL)
                         mysql_close(m->spare);
                 m->spare = NULL;
-                m->spare_due = now + DATA_PATIENCE_MS; /* the first clients of a new primary come first */
+                /* Let the first clients of a new primary connect first. */
+                m->spare_due = now + DATA_PATIENCE_MS;
                 return;
         }
         if (!m->now.answers || d->want.goal != DATA_LEAD || now < m->spare_due)
@@ -129,7 +132,8 @@ static bool __attribute__((format(printf, 2, 0))) say(struct maria *m, const cha
         if (mysql_real_query(m->sql, text, (unsigned long)n) == 0)
                 return true;
         note_error(m, m->sql);
-        /* an answer that comes too late would be taken for that of the next question */
+        /* Disconnect after a client error, because a late response would be mistaken for that of the next
+         * query. */
         if (m->sql_code >= CR_MIN_ERROR && m->sql_code <= CR_MAX_ERROR)
                 maria_disconnect(m);
         return false;

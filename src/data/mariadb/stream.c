@@ -1,3 +1,4 @@
+/* The encrypted transport of haven-data-copy, based on libsodium's secretstream. */
 #include "data/mariadb/stream.h"
 
 #include <errno.h>
@@ -7,7 +8,7 @@
 #include <unistd.h>
 
 #define SEALED        (STREAM_PIECE + crypto_secretstream_xchacha20poly1305_ABYTES)
-#define SHUTTING_DOWN 1053 /* the server does */
+#define SHUTTING_DOWN 1053 /* MariaDB's error "server shutdown in progress". */
 #define RANDOM        18
 
 static bool write_all(int fd, const uint8_t *bytes, size_t n)
@@ -73,14 +74,16 @@ bool stream_send_begin(struct stream *s, int fd, const char *secret, const uint8
 
 void stream_make_hello(uint8_t hello[static STREAM_HELLO])
 {
-        enum { HEAD = 4, CODE = 3 }; /* length and number of the packet; "error" and which */
+        /* Sizes of the packet header (length, sequence number) and of the error marker and code. */
+        enum { HEAD = 4, CODE = 3 };
         const uint8_t head[HEAD + CODE] = {STREAM_HELLO - HEAD, 0, 0, 0, 0xff, SHUTTING_DOWN & 0xff,
                                            SHUTTING_DOWN >> 8};
         uint8_t random[RANDOM];
 
         randombytes_buf(random, sizeof(random));
         memcpy(hello, head, sizeof(head));
-        /* people may see it: as letters, and with its end it fills the rest */
+        /* A client may display the message, so encode the random bytes as base64. With the terminating NUL,
+         * they fill the rest of the hello. */
         sodium_bin2base64((char *)hello + sizeof(head), STREAM_HELLO - sizeof(head), random, sizeof(random),
                           sodium_base64_VARIANT_URLSAFE);
 }

@@ -1,9 +1,13 @@
-/* A commit that waits for an acknowledgment holds the locks that mariadb-backup needs. It also cannot be acknowledged by a
- * replica that had received it before it was allowed to acknowledge, because the transaction is not sent again.
+/* Resolves a deadlock of strict mode (K11), in which waiting commits keep a MariaDB replica from becoming
+ * synchronous.
  *
- * KILL ends the wait, but one session waits on behalf of a whole commit group, whose other members would then report
- * success. A pending FLUSH TABLES WITH READ LOCK therefore keeps new writers out, and the waiting session is killed after
- * all others have lost their connections. */
+ * A commit that waits for an acknowledgment holds the locks that mariadb-backup needs. It also cannot be
+ * acknowledged by a replica that had received it before it was allowed to acknowledge, because the
+ * transaction is not sent again.
+ *
+ * KILL ends the wait, but one session waits on behalf of a whole commit group, whose other members would then
+ * report success. A pending FLUSH TABLES WITH READ LOCK therefore keeps new writers out, and the waiting
+ * session is killed after all others have lost their connections. */
 #include "data/mariadb/strict.h"
 
 #include "base/text.h"
@@ -28,13 +32,14 @@ static bool has_row(struct maria *m, const char *question)
         return maria_ask_text(m, question, row, sizeof(row));
 }
 
-/* The connection of a replica that hangs can stay open for long. */
+/* Returns true if a replica is connected with its confirm account and reports that it is receiving. The
+ * connection alone proves nothing, because that of a hung replica can stay open for a long time. */
 static bool may_acknowledge(const struct maria *m)
 {
         return m->now.confirms != 0 && m->peer[__builtin_ctzll(m->now.confirms)].receives;
 }
 
-/* mariadb-backup connects as the server's user. */
+/* Returns true if a statement of mariadb-backup is blocked. mariadb-backup connects as the server's user. */
 static bool blocks_copy(struct data *d)
 {
         char question[256];
@@ -56,7 +61,7 @@ static bool blocks_replica(const struct maria *m)
 
 static void end_lockout(struct maria *m)
 {
-        if (m->sql != NULL) /* a session that waits for a lock does not notice that its socket is closed */
+        if (m->sql != NULL) /* A session that waits for a lock does not notice that its socket is closed. */
                 maria_do(m, "kill connection %lu", mysql_thread_id(lockout));
         mysql_close(lockout);
         lockout = NULL;

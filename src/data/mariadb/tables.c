@@ -1,5 +1,6 @@
-/* tables.c - a table definition (.frm) begins with the bytes 0xfe 0x01. Byte 3 is the number of the storage
- * engine. For a partitioned table, byte 61 is the number of the engine of its partitions. */
+/* Determines the storage engine of each MariaDB table from its definition (.frm) file. The file begins with
+ * the bytes 0xfe 0x01. Byte 3 is the number of the storage engine. For a partitioned table, byte 61 is the
+ * number of the engine of its partitions. */
 #include "data/mariadb/tables.h"
 
 #include "base/text.h"
@@ -26,7 +27,8 @@ struct scan {
         int error;
 };
 
-/* NULL for an engine that has transactions or stores no rows of its own. */
+/* Returns the name of a non-transactional engine, or NULL for an engine that has transactions or stores no
+ * rows of its own. */
 static const char *engine_name(uint8_t number)
 {
         switch (number) {
@@ -39,7 +41,8 @@ static const char *engine_name(uint8_t number)
         }
 }
 
-/* File names encode ASCII punctuation as "@002d". Other encoded characters are left as they are. */
+/* Converts a file name to a table or database name. File names encode ASCII punctuation as in "@002d". Other
+ * encoded characters are left unchanged. */
 static void decode_name(const char *file, size_t length, char name[static NAME_MAX + 1])
 {
         size_t n = 0;
@@ -78,7 +81,8 @@ static void add_name(struct scan *s, const char *database, const char *file, con
         s->used += strlen(entry);
 }
 
-/* A table or database may be dropped during the scan, and the data directory also contains plain files. */
+/* Records errno, unless the error is expected. A table or database may be dropped during the scan, and the
+ * data directory also contains plain files. */
 static void record_error(struct scan *s)
 {
         if (errno != ENOENT && errno != ENOTDIR)

@@ -1,5 +1,5 @@
-/* validate.c - with --help --verbose, the server parses all options and exits. It is given no data directory, so that
- * it cannot disturb a running server. */
+/* Validates MariaDB's option files by running the server with --help --verbose, which parses all options and
+ * exits. The process gets a nonexistent data directory, so that it cannot disturb a running server. */
 #include "data/mariadb/validate.h"
 #include "data/mariadb/mariadb.h"
 #include "data/mariadb/options.h"
@@ -37,8 +37,9 @@ static bool is_name_character(char c)
         return isalnum((unsigned char)c) || c == '_' || c == '-';
 }
 
-/* The options of a plugin that INSTALL SONAME has added are valid only if its library is loaded. The data file of the
- * table mysql.plugin contains the names of these libraries as plain text. */
+/* Adds options that load the plugins installed with INSTALL SONAME, because a plugin's options are valid only
+ * if its library is loaded. The data file of the table mysql.plugin contains the library names as plain
+ * text. */
 static void add_installed_plugins(struct maria_options *o, const char *data, const char *file)
 {
         char path[MARIA_PATH], *table = malloc(TABLE_MAX);
@@ -83,8 +84,9 @@ static char *const *validation_command(const struct data *d)
                              m->server, true);
 }
 
-/* The server also reports errors that do not keep it from starting. After an invalid value for a storage engine, it
- * exits with status 0 here, but could not start. */
+/* Interprets the exit status and output of the validation; neither suffices alone. The server also logs
+ * errors that do not keep it from starting. After an invalid value for a storage engine's option, it exits
+ * with status 0 here, but could not start. */
 static bool judge(const struct data *d, int status, const char *output, char why[static DATA_TEXT])
 {
         static const char *const signs[] = {"Error while setting value", "unknown variable", "unknown option",

@@ -1,5 +1,5 @@
-/* why.c - why a server that we have started has ended: its own words, and what to do where that is
- * known. */
+/* Explains why a MariaDB server that haven started has exited. Quotes the server's log, and suggests a fix
+ * for known errors. */
 #include "data/mariadb/mariadb.h"
 
 #include "base/text.h"
@@ -7,7 +7,8 @@
 #include <stdio.h>
 #include <string.h>
 
-/* "2026-12-23 12:34:54 0 [ERROR] InnoDB: ..." */
+/* Returns the message of a log line such as "2026-12-23 12:34:54 0 [ERROR] InnoDB: ...", or NULL if the line
+ * is not an error. */
 static const char *trouble_in(const char *line)
 {
         const char *at = strstr(line, "[ERROR] ");
@@ -61,7 +62,8 @@ void maria_why_ended(struct data *d, char why[static DATA_TEXT])
         FILE *file = fopen(log, "re");
 
         if (file != NULL) {
-                /* of a log that others write, too, the end is of interest */
+                /* In a log that other starts share, the offset of this start is unknown, so read only the
+                 * end. */
                 if (fseeko(file, log == m->log ? m->log_from : -16384, log == m->log ? SEEK_SET : SEEK_END) ==
                     -1)
                         (void)fseek(file, 0, SEEK_SET);
@@ -71,13 +73,14 @@ void maria_why_ended(struct data *d, char why[static DATA_TEXT])
                         line[strcspn(line, "\r\n")] = '\0';
                         text_copy(last, sizeof(last), line);
                         if (strstr(line, " as process ") !=
-                            NULL) { /* what stands before is of another start */
+                            NULL) { /* The preceding lines belong to an earlier start. */
                                 first[0] = '\0';
                                 m->damaged = m->keep_tail = false;
                         }
                         if (trouble != NULL && first[0] == '\0')
                                 text_copy(first, sizeof(first), trouble);
-                        /* a statement that cannot be taken back stands in the tail that nobody confirmed */
+                        /* The unacknowledged end of the binary log contains a statement that cannot be rolled
+                         * back. */
                         if (strstr(line, "Cannot trim the binary log") != NULL ||
                             strstr(line, "Cannot truncate the binary log") != NULL)
                                 m->keep_tail = true;

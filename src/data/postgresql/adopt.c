@@ -1,7 +1,9 @@
-/* adopt.c - prepares a restored data directory to become the primary's.
+/* Implements `haven database adopt` for PostgreSQL: prepares a restored data directory to become the
+ * primary's.
  *
- * haven starts every server as a standby, which would replay past a recovery target. If the restore has requested recovery with
- * recovery.signal, that recovery therefore runs first, in single-user mode, where no client can connect. */
+ * haven starts every server as a standby, which would replay past a recovery target. If the restore has
+ * requested recovery with recovery.signal, that recovery therefore runs first, in single-user mode, where no
+ * client can connect. */
 #include "data/postgresql/operations.h"
 #include "data/postgresql/pg.h"
 
@@ -26,7 +28,7 @@ static bool exists(const struct data *d, const char *file)
         return !pg_is_absent(pg_path(d, file, path));
 }
 
-/* NULL: none is set. */
+/* Returns the name of the recovery target parameter that is set, or NULL if there is none. */
 static const char *find_target(struct data *d)
 {
         static const char *const names[] = {"recovery_target", "recovery_target_lsn", "recovery_target_name",
@@ -61,7 +63,8 @@ static bool is_usable(struct data *d)
         return target == NULL;
 }
 
-/* What this node knew about the previous data does not apply to this data, which exists nowhere else. */
+/* Discards what this node knew about the previous data, and marks the restored data as existing nowhere
+ * else. */
 static bool forget_previous_data(struct data *d)
 {
         struct pg *pg = pg_of(d);
@@ -83,23 +86,17 @@ static bool forget_previous_data(struct data *d)
 static enum data_step start_recovery(struct data *d)
 {
         char program[PG_PATH], config[PG_PATH], path[PG_PATH];
-        char *argv[] = {program,
-                        (char[]){"--single"},
-                        (char[]){"-D"},
-                        d->settings.data,
-                        config,
+        char *argv[] = {program, (char[]){"--single"}, (char[]){"-D"}, d->settings.data, config,
                         (char[]){"--recovery_target_action=promote"},
-                        (char[]){"--hot_standby=off"}, /* it would require the source's max_connections */
-                        (char[]){"--synchronous_standby_names="},
-                        (char[]){"--log_destination=stderr"},
-                        (char[]){"--log_min_messages=log"},
-                        (char[]){"--lc_messages=C"},
-                        (char[]){"template1"},
-                        NULL};
+                        /* Hot standby would require the source's max_connections. */
+                        (char[]){"--hot_standby=off"}, (char[]){"--synchronous_standby_names="},
+                        (char[]){"--log_destination=stderr"}, (char[]){"--log_min_messages=log"},
+                        (char[]){"--lc_messages=C"}, (char[]){"template1"}, NULL};
 
         text_format(program, sizeof(program), "%s/postgres", pg_of(d)->place.programs);
         text_format(config, sizeof(config), "--config_file=%s", pg_of(d)->place.config);
-        /* A backup of a managed server contains this file, which takes precedence. */
+        /* A backup of a server under haven contains standby.signal, which takes precedence over
+         * recovery.signal. */
         (void)unlink(pg_path(d, "standby.signal", path));
         int r = data_job_start(d, JOB, argv, NULL);
         if (r != 0) {
@@ -110,7 +107,8 @@ static enum data_step start_recovery(struct data *d)
         return DATA_AGAIN;
 }
 
-/* The last message of that severity in the server's output, or "". Returns `to`. */
+/* Copies the last message of the given severity in the server's output to `to`, or "" if there is none.
+ * Returns `to`. */
 static const char *last_message(const struct data *d, const char *severity, char to[static DATA_TEXT])
 {
         const char *last = "";
@@ -128,7 +126,8 @@ static bool is_recovery_setting(const char *line)
                strncasecmp(line, "restore_command", strlen("restore_command")) == 0;
 }
 
-/* The replicas would inherit these settings with the data. */
+/* Comments out the recovery settings in postgresql.auto.conf, because the replicas would inherit them with
+ * the data. */
 static bool disable_recovery_settings(struct data *d)
 {
         char path[PG_PATH], *old = calloc(1, FILE_MAX + 1), *at = old, *line, *text = NULL;

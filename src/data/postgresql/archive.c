@@ -1,9 +1,10 @@
-/* archive.c - archives the WAL that a primary had not archived when it stopped.
+/* Archives the WAL that a PostgreSQL primary had not archived when it stopped.
  *
- * With archive_mode = on, a standby archives nothing and recycles such segments, and the next primary considers them
- * archived. They are therefore kept in a spool in pg_wal, and haven runs archive_command for them. If the server is
- * promoted again, its own archiver takes those that are still in pg_wal. During a rewind or a new copy, which replace pg_wal, the
- * files wait outside the data directory. */
+ * With archive_mode = on, a standby archives nothing and recycles such segments, and the next primary
+ * considers them archived. They are therefore kept in a spool directory in pg_wal, and haven-data runs
+ * archive_command for them. If the server is promoted again, its own archiver takes those that are still in
+ * pg_wal. A rewind or a new copy replaces pg_wal, so the files are moved out of the data directory in the
+ * meantime. */
 #include "data/postgresql/pg.h"
 
 #include "base/text.h"
@@ -18,12 +19,12 @@
 #include <unistd.h>
 
 #define SPOOL                                                                                                \
-        "pg_wal/pgsql_tmp.haven-unarchived" /* pg_rewind does not copy names with this prefix from its source */
+        "pg_wal/pgsql_tmp.haven-unarchived" /* pg_rewind does not copy names with this prefix from its source. */
 #define OUTSIDE    "haven-unarchived"
 #define STATUS     "pg_wal/archive_status"
 #define READY      ".ready"
 #define RETRY_MS   2000
-#define RETURN_MS  10000 /* in a switchover, the former primary is back sooner */
+#define RETURN_MS  10000 /* In a switchover, the former primary returns sooner than this. */
 #define COMMAND_MS 20000
 
 static char *path_in(const struct data *d, const char *directory, const char *name, const char *suffix,
@@ -33,7 +34,8 @@ static char *path_in(const struct data *d, const char *directory, const char *na
         return to;
 }
 
-/* A segment, or its .partial, .backup or .history file. Such a name is safe in a shell command. */
+/* Returns true for a WAL segment, or a .partial, .backup or .history file. Such a name is safe in a shell
+ * command. */
 static bool is_wal_file(const char *name)
 {
         size_t n = strlen(name);
@@ -43,7 +45,8 @@ static bool is_wal_file(const char *name)
                strcmp(name + n - 4, ".new") != 0;
 }
 
-/* Counts the WAL files of a directory, and finds the first one after `after` ("" if there is none). */
+/* Returns the number of WAL files in a directory, and stores the first name after `after` in `ret_name` (""
+ * if there is none). */
 static unsigned int find_next(const char *directory, const char *after, char ret_name[static PG_WAL_NAME])
 {
         DIR *dir = opendir(directory);
@@ -79,8 +82,9 @@ static void mark_archived(const struct data *d, const char *name)
                 (void)pg_sync_parent(done);
 }
 
-/* A hard link is safe only if the server will not recycle the segment, which would overwrite it. A copy takes longer,
- * so one is made per call: 1 means that there may be more to do. */
+/* Adds a file to the spool. A hard link is safe only if the server will not recycle the segment, which would
+ * overwrite it. Copying is slow, so after a copy without `by_link` the function returns 1 to make the caller
+ * continue later. Otherwise returns 0 or a negative errno. */
 static int spool_file(const struct data *d, const char *name, bool by_link)
 {
         char from[PG_PATH], to[PG_PATH];
@@ -97,7 +101,8 @@ static int spool_file(const struct data *d, const char *name, bool by_link)
         return r != 0 ? r : !by_link;
 }
 
-/* PostgreSQL does not sync its .ready files. After a crash, a complete segment without any status is unarchived. */
+/* Spools the unarchived files. PostgreSQL does not sync its .ready files, so after a crash, a complete
+ * segment without any status also counts as unarchived. */
 static int spool(const struct data *d, bool by_link, bool crashed)
 {
         char wal[PG_PATH];
@@ -121,8 +126,9 @@ static int spool(const struct data *d, bool by_link, bool crashed)
         return r;
 }
 
-/* Takes the first file of `from` to `to`: 1, or 0 if there is none. A file that shares its inode with a segment in
- * pg_wal is copied, because pg_rewind overwrites segments in place. */
+/* Moves the first WAL file from the directory `from` to `to`. Returns 1, 0 if there is none, or a negative
+ * errno. A file that shares its inode with a segment in pg_wal is copied, because pg_rewind overwrites
+ * segments in place. */
 static int move_one(const char *from, const char *to)
 {
         char name[PG_WAL_NAME], source[PG_PATH], target[PG_PATH];
@@ -161,7 +167,7 @@ bool pg_archive_spool(struct data *d, uint32_t state, bool *ret_any)
         return r == 0;
 }
 
-/* A command that is interrupted may leave half of a file in the archive, so it gets time to finish. */
+/* An interrupted command may leave a partial file in the archive, so the command gets time to finish. */
 bool pg_archive_is_idle(struct data *d)
 {
         if (d->side.pid != 0 && data_now_ms() > pg_of(d)->archive.began + COMMAND_MS)
@@ -204,15 +210,17 @@ enum data_step pg_archive_move_out(struct data *d)
         if (!pg_archive_is_idle(d))
                 return DATA_AGAIN;
         collect_command(d);
-        /* The WAL of a foreign directory does not belong in the archive. It is kept with that directory. */
+        /* The WAL of a server that ran outside haven does not belong in the archive. It is kept with its data
+         * directory. */
         if (pg_is_absent(pg_path(d, STATUS, from)) || pg_is_foreign(d))
                 return DATA_DONE;
-        /* An interrupted rewind has left the .ready files of its source. */
+        /* Do not spool after an interrupted rewind, which has left the .ready files of its source. */
         int r = pg_of(d)->archive.mode == PG_ARCHIVE_OFF || pg_of(d)->replacing ? 0 : spool(d, true, false);
         if (r == 0 && find_next(pg_path(d, SPOOL, from), "", name) > 0) {
-                if (is_in_conflict(d, name)) /* so are all later files; they are kept with this directory */
+                /* All later files conflict too; they are kept with this data directory. */
+                if (is_in_conflict(d, name))
                         return DATA_DONE;
-                mark_archived(d, name); /* so that it is not spooled again */
+                mark_archived(d, name); /* Keeps the file from being spooled again. */
         }
         if (r == 0)
                 r = move_one(from, pg_outside(d, OUTSIDE, to));
@@ -234,7 +242,7 @@ void pg_archive_rewound(const struct data *d)
                 closedir(dir);
 }
 
-/* The server's archiver takes any file that has a .ready status. */
+/* Passes a spooled file to the server's archiver, which takes any file that has a .ready status. */
 static bool make_ready(const struct data *d, const char *name)
 {
         char from[PG_PATH], to[PG_PATH];
@@ -251,7 +259,8 @@ static bool make_ready(const struct data *d, const char *name)
         return pg_touch(path_in(d, STATUS, name, READY, to)) == 0;
 }
 
-/* This delays a promotion, so nothing is synced: a file that returns to the spool after a crash does no harm. */
+/* Nothing is synced, because that would delay the promotion. A file that reappears in the spool after a crash
+ * does no harm. */
 void pg_archive_hand_back(const struct data *d)
 {
         char directory[PG_PATH], path[PG_PATH];
@@ -264,7 +273,8 @@ void pg_archive_hand_back(const struct data *d)
                 const char *name = entry->d_name;
 
                 if (d->side.name != NULL && strcmp(name, pg_of(d)->archive.name) == 0)
-                        mark_archived(d, name); /* our command has it; it stays in the spool if that fails */
+                        /* haven's command is archiving this file; it stays in the spool if that fails. */
+                        mark_archived(d, name);
                 else if (is_wal_file(name) && access(path_in(d, STATUS, name, READY, path), F_OK) == 0 &&
                          access(path_in(d, "pg_wal", name, "", path), F_OK) == 0)
                         (void)unlink(path_in(d, SPOOL, name, "", path));
@@ -272,7 +282,8 @@ void pg_archive_hand_back(const struct data *d)
         closedir(dir);
 }
 
-/* Only a primary's own archiver can run an archive_library. */
+/* Handles a spooled file when there is no archive_command. Only a primary's own archiver can run an
+ * archive_library. */
 static void archive_without_command(struct data *d)
 {
         struct pg *pg = pg_of(d);
@@ -305,7 +316,7 @@ void pg_archive_expand(const char *command, const char *name, char *to, size_t s
         }
 }
 
-/* Runs archive_command as the server would: by the shell, in the data directory. */
+/* Runs archive_command as the server would: with the shell, in the data directory. */
 static void begin_command(struct data *d)
 {
         static char command[8192];
@@ -333,7 +344,8 @@ static void begin_command(struct data *d)
         PQclear(r);
 }
 
-/* A file that fails does not hold up the later ones: it may be in the archive already, which some commands refuse. */
+/* Archives the next spooled file and updates the warning. A file that fails does not hold up the later ones,
+ * because it may already be in the archive, and some commands refuse duplicates. */
 static void archive_spooled(struct data *d, unsigned int outside, bool may_begin)
 {
         struct pg_archive *a = &pg_of(d)->archive;
@@ -362,7 +374,7 @@ static void archive_spooled(struct data *d, unsigned int outside, bool may_begin
                 a->error[0] == '\0' ? "" : "; ", a->error);
 }
 
-/* Only this node has what its archiver has not stored yet. */
+/* Warns if the primary's archiver is failing, because only this node can archive those files. */
 static void report_on_primary(struct data *d)
 {
         PGresult *r = pg_ask(
@@ -379,7 +391,8 @@ static void report_on_primary(struct data *d)
         PQclear(r);
 }
 
-/* Nothing on this node shows how far the former primary had archived. */
+/* Warns of a possible gap in the archive while the former primary is down. Nothing on this node shows how far
+ * that node had archived. */
 static void report_former_primary(struct data *d)
 {
         struct pg_archive *a = &pg_of(d)->archive;
@@ -418,7 +431,8 @@ void pg_archive_look(struct data *d, bool thorough)
         }
         if (d->leading)
                 return;
-        /* After the crash of one of its processes, the server has restarted as a standby by itself. */
+        /* After one of its processes has crashed, the server restarts as a standby by itself, so its files
+         * have not been spooled. */
         if (pg->archive.mode == PG_ARCHIVE_ON && (thorough || pg->archive.copying))
                 pg->archive.copying = spool(d, false, false) > 0;
         /* Until the histories are compared, the files may have the same names as different files of the primary. */

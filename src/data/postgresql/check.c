@@ -1,4 +1,5 @@
-/* check.c - what `haven check` says about a server on this node: haven's overrides, and everything incompatible. */
+/* Implements `haven check` for the local PostgreSQL server: prints haven's overrides and all
+ * incompatibilities. */
 #include "data/postgresql/settings.h"
 
 #include "base/text.h"
@@ -72,8 +73,8 @@ static void check_rules(const struct data *d)
                        path, notes.demands_tls);
 }
 
-/* The server might get its port from the command line or from PGPORT. A node without data has no configuration file either
- * if that file is in the data directory. */
+/* Reports a port that haven would not find. The server might get its port from the command line or from
+ * PGPORT. Also, a node without data has no configuration file if that file is in the data directory. */
 static void check_port(const struct data *d)
 {
         const struct pg *pg = pg_of(d);
@@ -91,7 +92,8 @@ static void check_port(const struct data *d)
                        port, path, port);
 }
 
-/* `option` is NAME=VALUE. Debian's pg_ctlcluster passes the files' locations by itself. */
+/* Reports a command-line option, given as NAME=VALUE, that would be lost under haven. Debian's pg_ctlcluster
+ * passes the file locations itself, so these are expected. */
 static void check_option(const struct data *d, char *option)
 {
         const struct pg *pg = pg_of(d);
@@ -113,7 +115,7 @@ static void check_option(const struct data *d, char *option)
         }
 }
 
-/* postmaster.opts has each argument of the last start in double quotes. */
+/* Checks the options of the last start. postmaster.opts has each argument in double quotes. */
 static void check_command_line(const struct data *d)
 {
         static const struct {
@@ -169,7 +171,8 @@ static void check_maintenance_database(PGconn *conn)
         PQclear(r);
 }
 
-/* The server keeps its previous rules for as long as it runs, but does not start with an invalid one. */
+/* Reports invalid rules in pg_hba.conf. A running server keeps its previous rules, but does not start with an
+ * invalid one. */
 static void check_rule_errors(PGconn *conn)
 {
         static const char sql[] =
@@ -220,7 +223,7 @@ static void check_running_server(struct data *d)
 
 void pg_check(struct data *d)
 {
-        static struct pg pg = {.place.log = "-"}; /* pg_place_find() must not create a log file */
+        static struct pg pg = {.place.log = "-"}; /* Keeps pg_place_find() from creating a log file. */
         char why[DATA_TEXT];
 
         d->own = &pg;

@@ -1,7 +1,6 @@
-/* clone.c - brings a copy back into the owner's history: by a rewind where the logs allow it, else by a
- * new copy, made beside the old one and put into its place when it is whole. The old directory is deleted only if
- * keep.c finds that nothing in it is unique.
- */
+/* Resynchronizes a PostgreSQL replica with the primary: with pg_rewind if the WAL allows it, and otherwise
+ * with a new copy from pg_basebackup. The copy is made next to the old data directory and replaces it once it
+ * is complete. The old directory is deleted only if keep.c finds that nothing in it is unique. */
 #include "data/postgresql/layout.h"
 
 #include "base/text.h"
@@ -16,8 +15,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define DISCARDED     "haven-discarded" /* suffix of the replaced directory, while that is being removed */
-#define LEFTOVERS_MAX 32                /* for one run of rm */
+#define DISCARDED     "haven-discarded" /* Suffix of the replaced directory while it is being removed. */
+#define LEFTOVERS_MAX 32                /* Maximum number of paths for one run of rm. */
 
 static bool is_empty(const char *path)
 {
@@ -30,7 +29,7 @@ static bool is_empty(const char *path)
         while (entries < 3 && (entry = readdir(folder)) != NULL)
                 entries++;
         closedir(folder);
-        return entries < 3; /* itself and the one above */
+        return entries < 3; /* Only "." and "..". */
 }
 
 static const char *owner_name(const struct data *d)
@@ -38,7 +37,7 @@ static const char *owner_name(const struct data *d)
         return d->settings.node[d->want.owner].name;
 }
 
-/* "pg_rewind: error: ..." of the end of what it said. */
+/* Extracts the last error message, such as "pg_rewind: error: ...", from the job's output. */
 static void last_line(const struct data *d, char *to, size_t size)
 {
         char said[sizeof(d->job.said)], *at = said, *line;
@@ -61,7 +60,7 @@ static bool ended_well(const struct data *d)
 
 static enum data_step begin_job(struct data *d, const char *name, char *const argv[])
 {
-        static char language[] = "LC_ALL=C"; /* what is read of it, is read in English */
+        static char language[] = "LC_ALL=C"; /* The output is parsed, so it must be in English. */
         char *environment[] = {language, NULL};
         int r = data_job_start(d, name, argv, environment);
 
@@ -71,7 +70,8 @@ static enum data_step begin_job(struct data *d, const char *name, char *const ar
         return DATA_FAILED;
 }
 
-/* Starts a job that deletes unfinished copies and discarded data, on all disks. DONE: there are none. */
+/* Starts a job that deletes unfinished copies and discarded data on all disks. Returns DATA_DONE if there are
+ * none. */
 static enum data_step remove_leftovers(struct data *d, const char *job)
 {
         char paths[LEFTOVERS_MAX][PG_PATH];
@@ -144,7 +144,7 @@ static enum data_step begin_copy(struct data *d)
         return step;
 }
 
-/* "  23456/123456 kB (19%), 0/1 tablespace" */
+/* Shows the percentage from a progress line such as "23456/123456 kB (19%), 0/1 tablespace" in the status. */
 static void tell_progress(struct data *d)
 {
         const char *percent = strrchr(d->job.said, '%');
@@ -157,7 +157,7 @@ static void tell_progress(struct data *d)
                           start);
 }
 
-/* A copy or rewind has brought the marks of its source. */
+/* Removes the marks that a copy or rewind has brought from its source. */
 static void forget_origin(const struct data *d)
 {
         (void)pg_signal_write(d);
@@ -165,7 +165,8 @@ static void forget_origin(const struct data *d)
                 pg_unmark(d, mark);
 }
 
-/* Frees the name DATA.haven-old. What an earlier replacement has kept there gets a number. */
+/* Frees the name `old`, such as DATA.haven-old. A directory that an earlier replacement has kept there gets a
+ * numeric suffix. */
 static int make_way(const char *old)
 {
         char numbered[PG_PATH];
@@ -179,8 +180,8 @@ static int make_way(const char *old)
         return rename(old, numbered) == 0 ? 0 : -errno;
 }
 
-/* Puts the copy in the place of the data, and the data at `old`. If the old data is to be kept, it is at no moment at
- * the name of an unfinished copy, which would be removed after a crash. */
+/* Renames the copy `made` to `data`, and the previous data to `old`. The previous data never has the name of
+ * an unfinished copy, even briefly, because such a directory would be removed after a crash. */
 static int exchange(const char *data, const char *made, const char *old)
 {
         int r = rename(made, old) == 0 ? pg_sync_parent(old) : -errno;
@@ -197,7 +198,8 @@ static int exchange(const char *data, const char *made, const char *old)
         return r;
 }
 
-/* What an interrupted rewind has left is of no use; the rewind began only after the same proof. */
+/* Returns true if the primary is known to have all of the old data. The remains of an interrupted rewind are
+ * useless, and the rewind began only after the same check. */
 static bool may_discard(const struct data *d)
 {
         const struct pg *pg = pg_of(d);
@@ -257,7 +259,7 @@ static enum data_step put_into_place(struct data *d)
                            from, pg->saved);
         else
                 data_event(d, "copied the data from %s", from);
-        /* If either fails, the start of the server or pg_clone_tidy() repeats it. */
+        /* If either step fails, the start of the server or pg_clone_tidy() repeats it. */
         if (pg_layout_settle(d))
                 (void)remove_leftovers(d, "remove");
         return DATA_DONE;
@@ -268,7 +270,8 @@ static bool removal_has_failed(const struct data *d)
         return data_job_ended(d, "remove") && !ended_well(d);
 }
 
-/* The failure is returned after the partial copy has been removed, because the end of a job cuts the retry pause short. */
+/* Handles a failed copy. DATA_FAILED is returned only after the partial copy has been removed, because the
+ * exit of that job would cut the retry delay short. */
 static enum data_step fail_copy(struct data *d)
 {
         char why[DATA_TEXT];

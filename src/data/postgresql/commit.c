@@ -1,17 +1,20 @@
-/* commit.c - finds the settings with which a commit is acknowledged before a synchronous replica has it on disk.
+/* Finds PostgreSQL settings with which a commit is acknowledged before a synchronous replica has it on
+ * disk.
  *
- * Server-wide settings and the default of subscriptions are overridden, because they predate replication. A setting
- * for one role, database or subscription is the administrator's exception: it stays, and is reported. */
+ * Server-wide settings and the default of subscriptions are overridden, because they predate replication. A
+ * setting for one role, database or subscription is a deliberate exception by the administrator, so it is
+ * only reported. */
 #include "data/postgresql/pg.h"
 
 #include "base/text.h"
 
 #include <string.h>
 
-/* PostgreSQL accepts any unique prefix of a Boolean value. */
+/* Matches the unsafe values. PostgreSQL accepts any unique prefix of a Boolean value. */
 #define UNSAFE "'^(off?|f|fa|fal|fals|false|no?|0|local|remote_write)$'"
 
-/* Rows that are not `applied` count too: an error anywhere in the files clears that flag for all of them. */
+/* Overrides unsafe server-wide values of synchronous_commit and fsync. The column `applied` of
+ * pg_file_settings is ignored, because an error anywhere in the files clears it for all rows. */
 static void check_server(struct data *d)
 {
         static const char sql[] =
@@ -50,8 +53,9 @@ static void check_server(struct data *d)
         text_copy(pg_of(d)->warning[PG_WARN_OVERRIDDEN], PG_WARNING_TEXT, text);
 }
 
-/* With `off`, the apply worker confirms changes to the publisher that the replica does not have yet, and the publisher
- * never sends them again. ALTER SUBSCRIPTION works only in the subscription's own database. */
+/* Sets synchronous_commit = on for subscriptions. With `off`, the apply worker confirms changes to the
+ * publisher that the replica does not have yet, and the publisher never sends them again. ALTER SUBSCRIPTION
+ * works only in the subscription's own database. */
 static void fix_subscriptions(struct data *d)
 {
         static const char sql[] =
@@ -74,7 +78,8 @@ static void fix_subscriptions(struct data *d)
         PQclear(r);
 }
 
-/* Extensions such as pglogical have a synchronous_commit of their own for their workers. */
+/* Warns about unsafe values for a role, database, subscription or extension. Extensions such as pglogical
+ * have their own synchronous_commit for their workers. */
 static void report_exceptions(struct data *d)
 {
         static const char sql[] =

@@ -1,4 +1,5 @@
-/* compare.c - a replica compares its settings, access rules and extensions with those of the primary. */
+/* Compares a PostgreSQL replica's settings, access rules and extensions with those of the primary, and warns
+ * about differences. */
 #include "data/postgresql/settings.h"
 
 #include "base/text.h"
@@ -6,10 +7,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define EQUAL_MS     30000 /* between comparisons that found nothing */
+#define EQUAL_MS     30000 /* Interval after a comparison that found no difference. */
 #define DIFFERENT_MS 10000
 
-/* Left out: what belongs to one node or one role, and what a session, role or database has overridden. */
+/* Omits the settings that are specific to a node or to its replication role, and those that a session, role
+ * or database has overridden. */
 static const char settings_sql[] =
         "select name, reset_val, source <> 'default', vartype <> 'string', current_setting(name) from pg_settings "
         "where source in ('default', 'configuration file') and context <> 'internal' and name !~ "
@@ -45,7 +47,8 @@ static int find_row(const PGresult *r, const char *name)
         return -1;
 }
 
-/* A string can be a command with a password, so its value is not shown. */
+/* Lists the settings that differ. String values are not shown, because they can contain a command with a
+ * password. */
 static void compare_settings(const PGresult *ours, const PGresult *theirs, struct pg_names *names)
 {
         char text[160];

@@ -1,3 +1,5 @@
+/* A parser for PostgreSQL's configuration file syntax, which lets haven-data read settings without a running
+ * server. */
 #include "data/postgresql/conf.h"
 
 #include "base/file.h"
@@ -12,12 +14,13 @@
 #include <strings.h>
 
 #define FILE_MAX  (4 * 1024 * 1024)
-#define DEPTH_MAX 10 /* as in PostgreSQL */
+#define DEPTH_MAX 10 /* Maximum include depth, as in PostgreSQL. */
 #define BLANKS    " \t\r"
 
-/* Earlier releases removed the user's values of these from postgresql.auto.conf at each start, and wrote their own. They
- * did the same with limits such as max_connections, but those lines are kept: they might be the only trace of the user's
- * value. Their listen_addresses = '*' is kept too, because clients might depend on any of the addresses. */
+/* Parameters that earlier haven releases replaced in postgresql.auto.conf at each start; these entries are
+ * obsolete. Those releases did the same with limits such as max_connections, but those lines are kept,
+ * because they might be the only trace of the user's value. Their listen_addresses = '*' is kept too, because
+ * clients might depend on any of the addresses. */
 static const char *const legacy_names[] = {"hba_file",
                                            "port",
                                            "hot_standby",
@@ -74,7 +77,7 @@ void pg_conf_print(FILE *to, const char *name, const char *value)
         fputs("'\n", to);
 }
 
-/* `*at` is the character after a backslash. */
+/* Decodes an escape sequence and advances `*at`, which points to the character after the backslash. */
 static char unescape(char **at)
 {
         static const char letters[] = "bfnrt", meanings[] = "\b\f\n\r\t";
@@ -121,7 +124,7 @@ static bool split(char *line, char **ret_name, char **ret_value)
                 unquote(value);
         else
                 value[strcspn(value, BLANKS "#")] = '\0';
-        if (value == end) { /* name'value' */
+        if (value == end) { /* No separator, as in name'value'. */
                 memmove(value + 1, value, strlen(value) + 1);
                 value++;
         }
@@ -196,7 +199,7 @@ static void read_line(struct pg_conf *conf, char *text, const char *file, unsign
 static void read_file(struct pg_conf *conf, const char *path, bool optional, int depth)
 {
         conf->incomplete |= depth > DEPTH_MAX;
-        if (conf->incomplete && depth > 0) /* this also ends a recursion */
+        if (conf->incomplete && depth > 0) /* This also ends recursive includes. */
                 return;
         char *text = pg_conf_load(path), *at = text, *line;
 

@@ -1,3 +1,4 @@
+/* Applies the replication delay from haven.conf to a PostgreSQL replica, as recovery_min_apply_delay. */
 #include "data/postgresql/delay.h"
 
 #include "base/text.h"
@@ -12,7 +13,7 @@ const char *pg_delay_value(const struct data *d, char to[static PG_DELAY_TEXT])
         return d->want.delay == 0 ? NULL : to;
 }
 
-/* A delay in the user's own files is left alone. */
+/* Returns true if haven's role file sets the delay. A delay in the user's own files is left unchanged. */
 static bool is_set_by_haven(const struct data *d)
 {
         char path[PG_PATH], *text = pg_conf_load(pg_path(d, PG_ROLE_FILE, path));
@@ -28,7 +29,8 @@ void pg_delay_keep(struct data *d)
 
         if (pg->seen.delay == d->want.delay || (d->want.delay == 0 && !is_set_by_haven(d)))
                 return;
-        /* A server that an earlier release started has no role file. ALTER SYSTEM would be copied to other nodes. */
+        /* A server that an earlier release started has no role file, so restart it. A value set with ALTER
+         * SYSTEM would be copied to other nodes. */
         if (!pg_uses_main_file(d))
                 pg->restart = !d->want.alone;
         else

@@ -1,4 +1,4 @@
-/* destination.c - chooses and checks the directories that receive a new copy of the primary (layout.h). */
+/* Chooses and checks the directories that receive a new copy of the PostgreSQL primary (layout.h). */
 #include "data/postgresql/layout.h"
 
 #include "base/text.h"
@@ -40,7 +40,8 @@ static PGresult *ask_tablespaces(struct data *d)
         return r;
 }
 
-/* Creates the directory and its parents as far as this user may. Returns 0 if it is writable, or else an errno. */
+/* Creates the directory and its parents, as far as permissions allow. Returns 0 if it is writable, or else a
+ * positive errno. */
 static int make_writable(char *path, mode_t mode)
 {
         for (char *slash = strchr(path + 1, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
@@ -52,7 +53,8 @@ static int make_writable(char *path, mode_t mode)
         return access(path, W_OK | X_OK) == 0 ? 0 : errno;
 }
 
-/* A file system that is mounted in the data directory would be renamed with the old data. */
+/* Returns false if a file system is mounted inside the data directory, because the mount would be renamed
+ * with the old data. */
 static bool has_no_mounts(struct data *d)
 {
         char path[PG_PATH];
@@ -105,7 +107,7 @@ static bool stage(struct data *d, const char *name, const char *home, char to[st
         return r == 0;
 }
 
-/* Leaves `to` empty if the WAL is in the data directory. */
+/* Chooses the destination of the WAL. Leaves `to` empty if the WAL is in the data directory. */
 static bool prepare_wal(struct data *d, struct pg_destination *to)
 {
         char path[PG_PATH];
@@ -132,7 +134,7 @@ static bool prepare_wal(struct data *d, struct pg_destination *to)
         return true;
 }
 
-/* pg_basebackup requires a backslash before an equals sign in a path. */
+/* Appends "=" and `path` to an option. pg_basebackup requires a backslash before an equals sign in a path. */
 static void append_path(char *option, size_t size, const char *path)
 {
         size_t n = strlen(option);
@@ -195,7 +197,7 @@ static void record_shortage(struct pg *pg, const char *disk, uint64_t bytes)
                 pg->shortage[i] = (typeof(pg->shortage[i])){.device = st.st_dev, .bytes = bytes};
 }
 
-/* Whether `disk` has space for all destinations that are on it, and a tenth more. */
+/* Returns true if `disk` has space for all destinations that are on it, plus 10%. */
 static bool has_space(struct data *d, const char *disk, const struct pg_destination *all, size_t count)
 {
         char old[PG_PATH];
@@ -247,7 +249,7 @@ struct pg_destination *pg_destinations_prepare(struct data *d, size_t *ret_count
         return NULL;
 }
 
-/* The new copy must not share such a directory with the old one. */
+/* Returns true for an entry that holds database files, which the new copy must not share with the old one. */
 static bool is_data(const char *name)
 {
         return strcmp(name, "base") == 0 || strcmp(name, "global") == 0 || strncmp(name, "haven", 5) == 0 ||
@@ -270,7 +272,7 @@ void pg_destination_add_links(const struct data *d)
                         continue;
                 target[n] = '\0';
                 text_format(link, sizeof(link), "%s/%s", made, entry->d_name);
-                (void)!symlink(target, link); /* a file from the primary takes precedence */
+                (void)!symlink(target, link); /* If the copy already has this file, it takes precedence. */
         }
         closedir(dir);
         (void)pg_sync(made);

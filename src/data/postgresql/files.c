@@ -1,5 +1,5 @@
-/* files.c - durable file operations in and beside the data directory. Functions that return int return 0 or a
- * negative errno. */
+/* Durable file operations in and next to the PostgreSQL data directory. Functions that return int return 0 or
+ * a negative errno. */
 #include "data/postgresql/pg.h"
 
 #include "base/text.h"

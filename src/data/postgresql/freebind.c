@@ -1,8 +1,9 @@
-/* freebind.c - preloaded into the postmaster, so that it can listen on an address that this node does not have at present: a
- * virtual IP that is on another node, or the address of an interface that comes up late.
+/* A library that is preloaded into the postmaster, so that it can listen on an address that this node does
+ * not currently have: a virtual IP that is on another node, or the address of an interface that comes up
+ * late.
  *
- * PostgreSQL binds its sockets once, at the start. The alternatives affect more than this server's own addresses: listening
- * on all addresses, or the system-wide setting ip_nonlocal_bind. */
+ * PostgreSQL binds its sockets only at startup. The alternatives, listening on all addresses or setting
+ * ip_nonlocal_bind for the whole system, would affect more than this server's own addresses. */
 #include <errno.h>
 #include <netinet/in.h>
 #include <stdlib.h>
@@ -15,7 +16,7 @@ static pid_t postmaster;
 static void __attribute__((constructor)) begin(void)
 {
         postmaster = getpid();
-        unsetenv("LD_PRELOAD"); /* for archive_command and other programs */
+        unsetenv("LD_PRELOAD"); /* Keep the library out of archive_command and other programs. */
 }
 
 int bind_freely(int fd, const struct sockaddr *address, socklen_t size) __asm__("bind")

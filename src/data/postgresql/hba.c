@@ -1,4 +1,5 @@
-/* hba.c - generates the server's client authentication file from the user's pg_hba.conf and the rules that haven needs. */
+/* Generates the PostgreSQL server's client authentication file from the user's pg_hba.conf and the rules that
+ * haven needs. */
 #include "data/postgresql/settings.h"
 
 #include "base/text.h"
@@ -10,15 +11,15 @@
 
 #define LINE_SIZE 8192
 #define BLANKS    " \t\r"
-#define ORIGIN    " # line "           /* ends each of the user's rules */
-#define MAPS      "# User name maps: " /* and a digest of pg_ident.conf */
+#define ORIGIN    " # line " /* Appended to each of the user's rules, with its original line number. */
+#define MAPS      "# User name maps: " /* Followed by a digest of pg_ident.conf. */
 
 struct rule {
         char type[32], databases[1024], users[1024], method[64],
-                option[256]; /* the last two of a local rule only */
+                option[256]; /* `method` and `option` are valid only for a local rule. */
 };
 
-/* Where a token ends: blank or comma, outside of quotes. */
+/* Returns the length of a token, which ends at an unquoted space, comma or comment. */
 static size_t token_length(const char *at)
 {
         size_t n = 0;
@@ -90,7 +91,8 @@ static void parse_rule(const char *line, struct rule *r)
         next_field(&line, r->option, sizeof(r->option));
 }
 
-/* Copies the next line. From version 14 on, a backslash at its end continues it. `*number` counts the lines read. */
+/* Copies the next logical line, and adds the number of physical lines to `*number`. From version 14 on, a
+ * trailing backslash continues a line. */
 static bool next_line(const struct data *d, const char **at, unsigned int *number, char to[static LINE_SIZE])
 {
         bool continues = true;
@@ -125,7 +127,8 @@ char *pg_hba_path(const struct data *d, char to[static PG_PATH])
         return file_path(d, "hba_file", "pg_hba.conf", to);
 }
 
-/* Looks for a map in which the server's operating system user is the role of the same name. Returns a digest of all maps. */
+/* Returns a digest of all user name maps. Sets *ret_maps_user if `map` maps the server's operating system
+ * user to the role of the same name. */
 static uint32_t read_maps(const struct data *d, const char *map, bool *ret_maps_user)
 {
         char path[PG_PATH], line[LINE_SIZE],
@@ -152,7 +155,8 @@ static bool names_user(const struct data *d, const struct rule *r)
         return text_has_word(r->users, "all") || text_has_word(r->users, d->settings.user);
 }
 
-/* Whether the rule could apply to a connection of haven's. Groups, files and patterns are not expanded. */
+/* Returns true if the rule could apply to haven-data's local connections. Groups, files and patterns are not
+ * expanded, but assumed to match. */
 static bool may_match(const struct data *d, const struct rule *r)
 {
         return is_include(r->type, strlen(r->type)) ||
@@ -186,7 +190,8 @@ static bool is_source(const struct data_settings *s, const struct ip *ip)
         return false;
 }
 
-/* The user can admit the replication role from further addresses, with a rule that names only that role. */
+/* Writes the rules for the replication role. The user can admit that role from further addresses, with a rule
+ * that names only that role. */
 static void write_replication_rules(const struct data *d, FILE *to, const char *at, const char *directory)
 {
         const struct data_settings *s = &d->settings;
@@ -212,7 +217,8 @@ static void write_replication_rules(const struct data *d, FILE *to, const char *
         fputs("host all,replication " PG_ROLE " all reject\nlocal all,replication " PG_ROLE " reject\n", to);
 }
 
-/* haven's local rule goes as late as possible: before the first rule that could lock haven out. */
+/* Copies the user's rules, and inserts haven's local rule as late as possible: before the first rule that
+ * could lock haven out. */
 static void write_user_rules(const struct data *d, FILE *to, const char *at, const char *directory,
                              struct pg_hba_notes *notes)
 {
@@ -283,8 +289,8 @@ unsigned int pg_hba_origin(const char *text, unsigned int line)
         return origin == NULL ? 0 : (unsigned int)strtoul(origin + strlen(ORIGIN), NULL, 10);
 }
 
-/* The next of the user's rules with single spaces, and its line; 0: there are no more. Rules for physical replication
- * are skipped, because they usually name the other node. */
+/* Copies the next of the user's rules with normalized spacing. Returns its line number, or 0 if there are no
+ * more. Rules for physical replication are skipped, because they usually name the other node. */
 static unsigned int next_user_rule(const char **at, char to[static LINE_SIZE])
 {
         char line[LINE_SIZE], field[1024];
@@ -317,7 +323,7 @@ bool pg_hba_differs(const char *ours, const char *theirs, char *to, size_t size)
         char a[LINE_SIZE], b[LINE_SIZE];
         unsigned int here, there;
 
-        if (our_maps == NULL || their_maps == NULL) /* written by an earlier release */
+        if (our_maps == NULL || their_maps == NULL) /* An earlier release wrote the file. */
                 return false;
         do {
                 here = next_user_rule(&ours, a);

@@ -1,3 +1,5 @@
+/* Tracks whether a PostgreSQL replica's WAL still has to be compared with the primary's before the replica
+ * may connect. */
 #include "data/postgresql/history.h"
 
 #include "base/file.h"
@@ -12,13 +14,15 @@
 
 static struct {
         enum {
-                HISTORY_FOUND,     /* an earlier haven-data has started the server */
-                HISTORY_UNCHECKED, /* this one has started it */
-                HISTORY_COPIED,    /* from a new copy or a rewind, and it is not consistent yet */
-                HISTORY_NEEDS_WAL, /* it does not become consistent, so it may connect before the comparison */
+                HISTORY_FOUND,     /* An earlier haven-data process started the server. */
+                HISTORY_UNCHECKED, /* This process started the server. */
+                /* The server started from a new copy or a rewind, and is not consistent yet. */
+                HISTORY_COPIED,
+                /* The server does not become consistent, so it may connect before the comparison. */
+                HISTORY_NEEDS_WAL,
                 HISTORY_ACCEPTED
         } phase;
-        struct epoch epoch; /* of HISTORY_ACCEPTED */
+        struct epoch epoch; /* Epoch for which HISTORY_ACCEPTED is valid. */
 } state;
 
 void pg_history_before_start(const struct data *d)
@@ -31,8 +35,9 @@ void pg_history_before_start(const struct data *d)
                 state.phase = HISTORY_UNCHECKED;
 }
 
-/* A comparison requires a server that accepts connections. One that lacks WAL, because its first start after a rewind was
- * interrupted, for example, cannot get that far without the primary. */
+/* Lets a server that is stuck in its startup connect to the primary. A comparison requires a server that
+ * accepts connections. A server that lacks WAL, for example because its first start after a rewind was
+ * interrupted, cannot get that far without the primary. */
 static void help_to_start(struct data *d)
 {
         const struct pg *pg = pg_of(d);
@@ -51,12 +56,15 @@ void pg_history_keep(struct data *d)
                 help_to_start(d);
         else if (state.phase == HISTORY_NEEDS_WAL ||
                  (state.phase == HISTORY_COPIED && (!pg_has_owner(d) || pg_is_unique(d))))
-                state.phase = HISTORY_UNCHECKED; /* a backup that an administrator has restored is unique */
+                /* A backup that an administrator has restored counts as unique. */
+                state.phase = HISTORY_UNCHECKED;
         else if (pg_has_owner(d) && !pg_history_is_due(d))
                 pg_history_accept(d);
 }
 
-/* A restarted core sets want.mark only after our first report. Until then, a disconnection would stall the primary's commits. */
+/* Returns true if a server that was already running is a connected member of the synchronous set. A restarted
+ * haven-core sets want.mark only after haven-data's first report, and disconnecting until then would stall
+ * the primary's commits. */
 static bool was_left_synchronous(const struct data *d)
 {
         return (d->want.set >> d->settings.self & 1) != 0 && pg_of(d)->seen.conninfo[0] != '\0';
@@ -72,8 +80,8 @@ bool pg_history_is_due(const struct data *d)
         }
 }
 
-/* An asynchronous replica keeps an existing connection, because it is never counted. A delayed one would not connect again for the
- * length of its delay. */
+/* An asynchronous replica keeps an existing connection, because it never counts as synchronous. A delayed
+ * replica would not reconnect until its delay had passed. */
 bool pg_history_blocks_connection(const struct data *d)
 {
         const struct pg_seen *seen = &pg_of(d)->seen;
@@ -87,8 +95,9 @@ bool pg_history_blocks_connection(const struct data *d)
         return strcmp(seen->conninfo, conninfo) != 0;
 }
 
-/* A server with a slow restore_command runs it again and again, and never visibly waits at the end of its WAL. That command is the
- * only child that the startup process can have. */
+/* Returns true if the server has replayed its local WAL and is running restore_command. A server with a slow
+ * restore_command runs it repeatedly, and never visibly waits at the end of its WAL. That command is the only
+ * child that the startup process can have. */
 static bool waits_for_archive(struct data *d)
 {
         const struct pg *pg = pg_of(d);

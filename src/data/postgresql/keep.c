@@ -1,9 +1,10 @@
-/* keep.c - protects data that may exist on this node only.
+/* Protects PostgreSQL data that may exist only on this node.
  *
- * Files in the data directory (enum pg_mark) record where its content came from. Each contains the name of the node that
- * created it, because a replica of an earlier release keeps the marks that a copy or rewind brings from the primary.
- * A directory that may be unique is never rewound or deleted: it is replaced by a new copy and kept (clone.c). Of any
- * other directory, the WAL that the primary lacks and the configuration files are saved first. */
+ * Files in the data directory (enum pg_mark) record where its content came from. Each contains the name of
+ * the node that created it, because a replica of an earlier release keeps the marks that a copy or rewind
+ * brings from the primary. A directory that may be unique is never rewound or deleted; it is replaced by a
+ * new copy and kept (clone.c). For any other directory, the configuration files and the WAL that the primary
+ * lacks are saved first. */
 #include "data/postgresql/pg.h"
 
 #include "base/file.h"
@@ -37,19 +38,20 @@ bool pg_has_mark(const struct data *d, enum pg_mark mark)
         return !text_is_name(name) || strcmp(name, d->settings.node[d->settings.self].name) == 0;
 }
 
-/* The marks of a promotion are not synced, which would delay a failover: PostgreSQL syncs the directory when it removes
- * standby.signal. */
+/* The marks of a promotion are not synced, because that would delay a failover. PostgreSQL syncs the
+ * directory when it removes standby.signal. */
 int pg_mark(const struct data *d, enum pg_mark mark)
 {
         char path[PG_PATH];
 
         if (access(pg_path(d, marks[mark], path), F_OK) == 0 && pg_has_mark(d, mark))
                 return 0;
-        (void)unlink(path); /* if overwritten, it could name the other node again after a power failure */
+        (void)unlink(path); /* An overwritten file could name the other node again after a power failure. */
         int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
         if (fd == -1)
                 return -errno;
-        (void)dprintf(fd, "%s\n", d->settings.node[d->settings.self].name); /* stays empty on a full disk */
+        /* The file stays empty on a full disk. */
+        (void)dprintf(fd, "%s\n", d->settings.node[d->settings.self].name);
         close(fd);
         return mark == PG_MARK_PROMOTED || mark == PG_MARK_PROMOTING ? 0 : pg_touch(path);
 }
@@ -76,7 +78,8 @@ bool pg_is_unique(const struct data *d)
         return pg_is_foreign(d) || pg_has_mark(d, PG_MARK_UNIQUE);
 }
 
-/* PostgreSQL removes old segments in order, so the one with the fork proves that the later ones exist. */
+/* PostgreSQL removes old segments in order, so if the segment that contains `fork` exists, the later ones do
+ * too. */
 bool pg_keep_is_possible(const struct data *d, uint64_t fork)
 {
         char wal[PG_PATH];
@@ -114,7 +117,7 @@ static int save_wal(const struct data *d, uint64_t fork, const char *to)
         return r;
 }
 
-/* A rewind and a new copy both bring the primary's configuration files with them. */
+/* Saves the configuration files, because both a rewind and a new copy replace them with the primary's. */
 static int save_configuration(const struct data *d, const char *to)
 {
         char source[PG_PATH], target[PG_PATH];

@@ -1,5 +1,5 @@
-/* layout.c - moves the WAL and the tablespaces of a data directory between their homes and haven's variants (layout.h).
- * Functions that return int return 0 or a negative errno. */
+/* Moves the WAL and the tablespaces of a PostgreSQL data directory between their homes and haven's variants
+ * (layout.h). Functions that return int return 0 or a negative errno. */
 #include "data/postgresql/layout.h"
 
 #include "base/file.h"
@@ -15,19 +15,20 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define MARK       ".haven-"
-#define INSIDE     "contents"
-#define NEW        "new"
-#define DISCARDED  "discarded"
-#define RECORD     "temporary-" /* and the kind, a dot and the name of the link */
+#define MARK      ".haven-"
+#define INSIDE    "contents"
+#define NEW       "new"
+#define DISCARDED "discarded"
+/* Prefix of the files "temporary-KIND.LINK", which record temporary variants. */
+#define RECORD     "temporary-"
 #define DIGITS     "0123456789"
-#define TARGET_MAX (PG_PATH - 64) /* leaves space for a suffix */
+#define TARGET_MAX (PG_PATH - 64) /* Leaves space for a suffix. */
 
 struct part {
         const char *name;
         char link[PG_PATH], target[PG_PATH];
-        char journal[PG_PATH]; /* the future link, which exists while the files are being moved */
-        char prefix[16];       /* of a tablespace's directory for this major version; "" for the WAL */
+        char journal[PG_PATH]; /* The future link, which exists while the files are being moved. */
+        char prefix[16]; /* Prefix of a tablespace's directory for this major version; "" for the WAL. */
 };
 
 static bool starts_with(const char *text, const char *prefix)
@@ -46,7 +47,8 @@ static void trim_slashes(char *path)
                 path[n - 1] = '\0';
 }
 
-/* The target as an absolute path. -EINVAL: the file is not a symbolic link. */
+/* Reads the target of a symbolic link as an absolute path. Returns -EINVAL if the file is not a symbolic
+ * link. */
 static int read_link(const char *link, char to[static PG_PATH])
 {
         char target[TARGET_MAX], joined[2 * PG_PATH], resolved[PATH_MAX];
@@ -104,7 +106,8 @@ static bool differs_from_parent(const char *path)
         return stat(path, &here) == 0 && stat(parent, &above) == 0 && here.st_dev != above.st_dev;
 }
 
-/* The device number misses a bind mount, and differs for a btrfs subvolume, which can be renamed. */
+/* statx() is preferred, because comparing device numbers misses a bind mount, and wrongly reports a btrfs
+ * subvolume, which can be renamed. */
 bool pg_is_mount_point(const char *path)
 {
         struct statx st;
@@ -114,9 +117,9 @@ bool pg_is_mount_point(const char *path)
         return differs_from_parent(path);
 }
 
-/* --- names --- */
+/* Names of variants. */
 
-/* ".haven-old.2" at the end of a variant's path; NULL for any other path. */
+/* Returns the suffix of a variant's path, such as ".haven-old.2", or NULL for any other path. */
 static const char *suffix_of(const char *path)
 {
         const char *suffix = NULL;
@@ -164,7 +167,8 @@ static bool can_have_sibling(const char *home)
                strcmp(strrchr(home, '/') + 1, INSIDE) != 0;
 }
 
-/* Writes the path of a variant up to its kind, on the file system of `path`, and returns the length. */
+/* Writes the path of a variant up to and including ".haven-", on the file system of `path`, and returns its
+ * length. */
 static size_t variant_stem(const char *path, char to[static PG_PATH])
 {
         const char *suffix = suffix_of(path);
@@ -199,8 +203,8 @@ static int record_read(const char *record, char to[static PG_PATH])
         return n < 0 ? (int)n : to[0] == '/' ? 0 : -EBADMSG;
 }
 
-/* The variant is recorded before it exists, so that it is found after a crash. Its ID differs between servers and between
- * parts that have the same home. */
+/* Chooses the path of a temporary variant. The path is recorded before the variant exists, so that it is
+ * found after a crash. Its ID differs between servers, and between parts that have the same home. */
 static int temporary_variant(const struct data *d, const char *name, const char *path, const char *kind,
                              char to[static PG_PATH])
 {
@@ -213,9 +217,9 @@ static int temporary_variant(const struct data *d, const char *name, const char 
         return file_replace(state_path(d, text, record), to, strlen(to), 0600);
 }
 
-/* --- parts --- */
+/* Moving parts. */
 
-/* -EINVAL or -ENOENT: there is no such link. */
+/* Initializes `p` from the link called `name`. Returns -EINVAL or -ENOENT if there is no such link. */
 static int part_read(const struct data *d, const char *name, struct part *p)
 {
         bool is_wal = strcmp(name, PG_WAL_LINK) == 0;
@@ -228,7 +232,8 @@ static int part_read(const struct data *d, const char *name, struct part *p)
         return read_link(p->link, p->target);
 }
 
-/* A home may also contain lost+found, files of the administrator, and the tablespace of another major version. */
+/* Returns true if a directory entry belongs to the part. A home may also contain lost+found, the
+ * administrator's files, and the tablespace of another major version. */
 static bool belongs_to(const struct part *p, const char *entry)
 {
         static const char *const in_wal[] = {"archive_status", "summaries", "RECOVERYXLOG",
@@ -245,7 +250,8 @@ static bool belongs_to(const struct part *p, const char *entry)
                starts_with(entry, "pgsql_tmp.haven-");
 }
 
-/* A directory that contains a kept variant is not free, because pg_rewind deletes all that the primary does not have. */
+/* Returns true if the part can be moved into `directory`. A directory that contains a kept variant is not
+ * free, because pg_rewind deletes everything that the primary does not have. */
 static bool is_free(const struct part *p, const char *directory)
 {
         DIR *dir = opendir(directory);
@@ -429,7 +435,7 @@ static int is_oid(const struct dirent *entry)
         return is_number(entry->d_name);
 }
 
-/* The names are read first, because an action replaces the link. */
+/* Applies `action` to each part. The names are read first, because an action replaces the link. */
 static bool each_part(struct data *d, part_action *action)
 {
         char path[PG_PATH];

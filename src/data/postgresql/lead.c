@@ -1,4 +1,5 @@
-/* lead.c - makes a PostgreSQL server the one that is written, and keeps it so. */
+/* The primary role of the PostgreSQL engine: promotes the server, and keeps its synchronous replicas as
+ * haven-core requests. */
 #include "data/postgresql/pg.h"
 
 #include "base/log.h"
@@ -11,12 +12,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define NEAR       (16 * 1024 * 1024) /* bytes of the log that a commit may have to wait for once */
-#define PROMOTE_MS 900                /* then the next turn goes on */
+/* Maximum lag in bytes at which commits begin to wait for a joining replica. */
+#define NEAR       (16 * 1024 * 1024)
+#define PROMOTE_MS 900 /* Time to wait for a promotion within one loop iteration. */
 #define WAKE_MS    20
-#define HOUSE_MS   500 /* after it began to lead, what can wait is done */
+#define HOUSE_MS   500 /* Delay of nonurgent work after a promotion. */
 
-/* An empty database, where there is none on any node. */
+/* Creates an empty database with initdb. Used when no node has data. */
 static enum data_step make_database(struct data *d)
 {
         struct pg *pg = pg_of(d);
@@ -59,8 +61,9 @@ static enum data_step make_database(struct data *d)
         return r == 0 ? DATA_AGAIN : DATA_FAILED;
 }
 
-/* PostgreSQL takes standby.signal away before it lets anybody write; it is there again a moment later. One that has
- * just failed to reach its owner sleeps for wal_retrieve_retry_interval, order or not: a reload wakes it. */
+/* Waits for the promotion to complete. PostgreSQL removes standby.signal before it accepts writes, and the
+ * file is recreated at once. A server that has just failed to reach its primary sleeps for
+ * wal_retrieve_retry_interval despite the promotion request, so a reload is used to wake it. */
 static void await_promotion(struct data *d)
 {
         static const char sql[] =
@@ -111,13 +114,14 @@ static bool prepare_promotion(struct data *d)
         }
         if (!pg->commit_checked)
                 pg_commit_look(d, false);
-        /* What was found out about this data as a replica no longer applies. */
+        /* The findings about this data as a replica no longer apply. */
         pg->worthless = pg->diverged = pg->needs_clone = pg->swapping = false;
         pg_archive_hand_back(d);
         return pg_unlogged_restore(d) && enter_epoch(d);
 }
 
-/* Commits that are acknowledged without a replica exist on this node only, until a replica has caught up. */
+/* Marks the data as unique while there is no synchronous replica. Such commits exist only on this node until
+ * a replica has caught up. */
 static void mark_if_alone(struct data *d, uint64_t nodes)
 {
         if (nodes == 0) {
@@ -128,7 +132,8 @@ static void mark_if_alone(struct data *d, uint64_t nodes)
         }
 }
 
-/* After the crash of any of its processes, the server begins recovery again and forgets the request. */
+/* Repeats the promotion request if recovery has restarted since it was made. After the crash of any of its
+ * processes, the server begins recovery again and forgets the request. */
 static void repeat_promotion(struct data *d)
 {
         static const char sql[] =
@@ -151,7 +156,7 @@ static enum data_step begin_to_lead(struct data *d)
         struct pg *pg = pg_of(d);
 
         if (!d->leading) {
-                /* What must wait from the first write on has to be in force before it. */
+                /* Synchronous replication must be in effect before the first write (K4). */
                 uint64_t nodes = d->want.wait & ~d->want.may_join;
 
                 if (!pg_wait_set(d, nodes)) {
@@ -182,7 +187,8 @@ static enum data_step begin_to_lead(struct data *d)
         return DATA_AGAIN;
 }
 
-/* The password is sent as a verifier, because statements might be logged. Hosting setups hide catalogs from PUBLIC. */
+/* Creates or updates the replication role. The password is sent as a SCRAM verifier, because statements might
+ * be logged. The catalogs are granted explicitly, because hosting setups hide them from PUBLIC. */
 static bool make_role(struct data *d)
 {
         static const char grants[] =
@@ -215,7 +221,7 @@ static bool make_role(struct data *d)
         return done;
 }
 
-/* "beta", "beta and gamma", "beta, gamma and delta" */
+/* Formats a set of nodes as "beta", "beta and gamma" or "beta, gamma and delta". */
 static void name_nodes(const struct data *d, uint64_t nodes, char *to, size_t size)
 {
         int left = __builtin_popcountll(nodes);
@@ -231,7 +237,8 @@ static void name_nodes(const struct data *d, uint64_t nodes, char *to, size_t si
                 }
 }
 
-/* People read this before they pull a plug: who confirms is only who has everything, and is known to. */
+/* Sets the status text of a primary. Operators rely on it before they shut down a node, so a replica is
+ * called synchronous only if it is known to have every commit. */
 static void tell(struct data *d, uint64_t nodes)
 {
         char text[DATA_TEXT], names[DATA_TEXT / 4];
@@ -259,8 +266,9 @@ static void tell(struct data *d, uint64_t nodes)
         pg_status(d, text);
 }
 
-/* Once after it began. Not at once: the first clients come then, and while the server makes a checkpoint it does not
- * take note that a former owner has left the set. */
+/* Does the work that follows a promotion: slots, the replication role and a checkpoint. The work is deferred
+ * briefly, because the first clients are connecting, and because during a checkpoint the server is slow to
+ * notice that the former primary has left the synchronous set. */
 static void begin_house(struct data *d)
 {
         struct pg *pg = pg_of(d);
@@ -273,11 +281,13 @@ static void begin_house(struct data *d)
                 pg_slots_keep(d);
                 pg->prepared = make_role(d);
                 pg_checkpoint(d,
-                              false); /* who has to go back to our history reads it from the control file */
+                              /* pg_rewind on other nodes reads the new timeline from the control file. */
+                              false);
         }
 }
 
-/* Those that may join are waited for from when they are near, and then on. */
+/* Returns the replicas that commits must wait for. A joining replica is added once it has nearly caught up,
+ * and then stays in the list. */
 static uint64_t to_wait_for(const struct data *d)
 {
         uint64_t had = pg_wait_nodes(d, pg_of(d)->seen.names), nodes = d->want.wait & ~d->want.may_join;

@@ -1,9 +1,11 @@
-/* limits.c - lets the user lower max_connections and the other limits that a standby shares with its primary.
+/* Lets the user lower max_connections and the other limits that a PostgreSQL standby shares with its
+ * primary.
  *
- * A standby does not start with a lower limit than the one in pg_control, and only a server that starts as a primary records
- * a lower one there. Every start under haven is a start as a standby, with the limits raised as far as necessary. A server
- * with raised limits is therefore restarted once as a primary, right after its promotion and before haven reports it as the
- * primary. That takes time, so it is done only after a clean shutdown of the previous primary, never in a failover. */
+ * A standby does not start with a lower limit than the one in pg_control, and only a server that starts as a
+ * primary records a lower one there. Every start under haven is a start as a standby, with the limits raised
+ * as far as necessary. A server with raised limits is therefore restarted once as a primary, right after its
+ * promotion and before haven reports it as the primary. That takes time, so it is done only after a clean
+ * shutdown of the previous primary, never in a failover. */
 #include "data/postgresql/settings.h"
 
 #include "base/text.h"
@@ -12,7 +14,7 @@
 #include <string.h>
 
 #define RESTART_PAUSE_MS 60000
-#define LAST_RECORDS     512 /* bytes of WAL; more than a checkpoint record and a page header */
+#define LAST_RECORDS     512 /* Bytes of WAL to examine; more than a checkpoint record and a page header. */
 
 unsigned int pg_limits_raised(const struct data *d)
 {
@@ -62,7 +64,7 @@ bool pg_limits_need_restart(struct data *d, bool paused)
         return false;
 }
 
-/* Whether the last record that this standby has received is a shutdown checkpoint. */
+/* Returns true if the last record that this standby has received is a shutdown checkpoint. */
 static bool primary_was_shut_down(struct data *d)
 {
         static const char sql[] =
@@ -90,7 +92,8 @@ static bool primary_was_shut_down(struct data *d)
         return last != NULL && strstr(last, "desc: CHECKPOINT_SHUTDOWN") != NULL;
 }
 
-/* Settings with which the restart has failed are not tried again. Neither are files that are known not to load. */
+/* The restart is not attempted with settings with which it has already failed, nor with files that are known
+ * to be invalid. */
 void pg_limits_plan(struct data *d)
 {
         struct pg *pg = pg_of(d);

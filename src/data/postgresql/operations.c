@@ -1,4 +1,5 @@
-/* operations.c - pausing replay, and the check before a restart. */
+/* Implements pausing and resuming replay, and the check before a restart, for PostgreSQL. Called by
+ * operation.c and pause.c in haven-data. */
 #include "data/postgresql/operations.h"
 #include "data/postgresql/delay.h"
 #include "data/postgresql/settings.h"
@@ -18,7 +19,8 @@ static enum data_replay replay(struct data *d)
 
         if (d->is.role != DATA_ROLE_FOLLOWER)
                 return pg->running.pid != 0 && d->was.role == DATA_ROLE_STARTING && pg->start_began == 0
-                               ? DATA_REPLAY_UNKNOWN /* this haven-data has not reached the server yet */
+                               /* This haven-data process has not reached the server yet. */
+                               ? DATA_REPLAY_UNKNOWN
                                : DATA_REPLAY_OTHER;
         if (!pg->seen.up)
                 return DATA_REPLAY_UNKNOWN;

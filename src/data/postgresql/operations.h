@@ -1,16 +1,15 @@
-/* operations.h - PostgreSQL's part of the operations in data/operation.h. */
+/* PostgreSQL's implementation of the `haven database` operations that data/operation.h defines. */
 #pragma once
 
 #include "data/operation.h"
 
-/* operations.c */
 extern const struct data_operations pg_operations;
 
-/* rebuild.c */
+/* The rebuild_* functions of struct data_operations (rebuild.c). */
 bool pg_rebuild_begin(struct data *d, bool accept_loss);
 enum data_step pg_rebuild_prepare(struct data *d);
 bool pg_rebuild_is_done(struct data *d);
 bool pg_rebuild_cancel(struct data *d);
 
-/* adopt.c */
+/* The adopt() function of struct data_operations (adopt.c). */
 enum data_step pg_adopt(struct data *d);

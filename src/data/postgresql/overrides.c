@@ -1,4 +1,5 @@
-/* overrides.c - decides which of the user's settings haven must override, and which settings it cannot work with. */
+/* Decides which of the user's PostgreSQL settings haven must override, and which settings it cannot work
+ * with. */
 #include "data/postgresql/settings.h"
 
 #include "base/text.h"
@@ -12,10 +13,11 @@
 
 #define MIB (1024ULL * 1024)
 
+/* When and where an override is applied. */
 enum place {
-        IF_DIFFERENT, /* for a parameter that needs a restart */
-        ALWAYS,       /* for one that a reload could change */
-        ONE_START,    /* on the command line only */
+        IF_DIFFERENT, /* If the user's value differs; for a parameter that needs a restart. */
+        ALWAYS,       /* Always, on the command line; for a parameter that a reload could change. */
+        ONE_START,    /* On the command line only, for the current start. */
 };
 
 static const struct {
@@ -130,7 +132,8 @@ const char *pg_limit_name(int limit)
         return limits[limit].name;
 }
 
-/* A copy of the data takes two WAL senders, and haven's own queries take one. */
+/* max_wal_senders has a minimum, because a copy of the data takes two WAL senders and haven's own queries
+ * take one. */
 uint32_t pg_limit_wanted(const struct data *d, int limit)
 {
         uint32_t value = pg_conf_number(conf_of(d), limits[limit].name, limits[limit].fallback);
@@ -168,7 +171,8 @@ static unsigned long long clamp(unsigned long long value, unsigned long long lea
         return value < least ? least : value > most ? most : value;
 }
 
-/* A value that was set with ALTER SYSTEM, and any explicit limit for slots, is the administrator's decision. */
+/* Sizes WAL retention according to the disk. A wal_keep_size that was set with ALTER SYSTEM, and any explicit
+ * limit for slots, is the administrator's decision and is kept. */
 static void override_retention(const struct data *d)
 {
         const struct pg_entry *keep = pg_conf_find(conf_of(d), "wal_keep_size");
@@ -209,7 +213,7 @@ static void override_recovery(const struct data *d)
                 override(d, recovery_targets[i], "", "", IF_DIFFERENT,
                          "a recovery target would end replication and prevent a promotion");
         override(d, "promote_trigger_file", "", "", IF_DIFFERENT, "only haven may promote the server");
-        /* With a slow command, the server never visibly waits at the end of its own WAL. */
+        /* With a slow restore_command, the server never visibly waits at the end of its own WAL. */
         if (pg_has_mark(d, PG_MARK_PROMOTED))
                 override(
                         d, "restore_command", "", "", ONE_START,

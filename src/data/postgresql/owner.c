@@ -1,5 +1,5 @@
-/* owner.c - what a follower that gets nothing finds out from the owner's server: whether it may follow as
- * it is, has to go back to where their histories part, or needs a new copy. */
+/* Compares a PostgreSQL replica with the primary (the group's "owner"). The result shows whether the replica
+ * can replicate as it is, must be rewound to where the histories diverge, or needs a new copy. */
 #include "data/postgresql/pg.h"
 
 #include "base/file.h"
@@ -18,17 +18,17 @@
 #define CONNECT_MS   2000
 #define STUCK_MS     5000
 #define HISTORY_MAX  (1024 * 1024)
-#define COMPARED     8192 /* bytes of WAL, at most: a page */
-#define PAGE_ADDRESS 8    /* offset of a page's own WAL position in its header */
-#define WAL_HEADER   25   /* bytes before the WAL in a message of the replication protocol */
-#define SEGMENT_NAME 24   /* 8 digits of the timeline, 16 of the place */
+#define COMPARED     8192 /* Maximum bytes of WAL to compare: one page. */
+#define PAGE_ADDRESS 8    /* Offset of a page's own WAL position in its header. */
+#define WAL_HEADER   25   /* Bytes before the WAL in a message of the replication protocol. */
+#define SEGMENT_NAME 24   /* 8 digits for the timeline and 16 for the segment number. */
 
 static uint16_t port_of(const struct data *d, uint8_t node)
 {
         return d->settings.node[node].port != 0 ? d->settings.node[node].port : pg_port(d);
 }
 
-/* libpq ignores an empty value. */
+/* Returns the sslmode for libpq, which ignores an empty value. */
 static const char *ssl_mode(const struct data *d)
 {
         return d->settings.tls == DATA_TLS_VERIFY    ? "verify-full"
@@ -41,8 +41,8 @@ static void standby_name(const struct data *d, char to[static DATA_NAME + 16])
         text_format(to, DATA_NAME + 16, "%s%s", PG_STANDBY_NAME, d->settings.node[d->settings.self].name);
 }
 
-/* No password in it: that lies in a file which does not go where the data goes, so that a copy that somebody
- * makes of this node's data cannot pass for this node. */
+/* The password is not included. It is in a file outside the data directory, so that a copy of this node's
+ * data cannot connect as this node. */
 void pg_owner_conninfo(const struct data *d, char *to, size_t size)
 {
         const struct data_node *owner = &d->settings.node[d->want.owner];
@@ -58,18 +58,21 @@ void pg_owner_conninfo(const struct data *d, char *to, size_t size)
         pg_conninfo_add(to, size, "application_name", name);
         pg_conninfo_add(to, size, "connect_timeout", "2");
         pg_conninfo_add(to, size, "tcp_user_timeout", "5000");
-        pg_conninfo_add(to, size, "options", "-c wal_sender_timeout=5s"); /* for this connection only */
+        /* Applies to this connection only. */
+        pg_conninfo_add(to, size, "options", "-c wal_sender_timeout=5s");
         if (d->settings.tls != DATA_TLS_PREFER) {
                 pg_conninfo_add(to, size, "sslmode", ssl_mode(d));
-                pg_conninfo_add(to, size, "gssencmode", "disable"); /* it would take precedence */
+                /* GSSAPI encryption would take precedence over TLS. */
+                pg_conninfo_add(to, size, "gssencmode", "disable");
         }
         if (d->settings.tls == DATA_TLS_VERIFY)
                 pg_conninfo_add(to, size, "sslrootcert", d->settings.ca);
-        if (pg_of(d)->place.version >= 17) /* where sync_replication_slots reads which there are */
+        if (pg_of(d)->place.version >= 17) /* sync_replication_slots needs a database to list the slots. */
                 pg_conninfo_add(to, size, "dbname", "postgres");
 }
 
-/* Under another name, so that nobody takes this for the follower itself. */
+/* The application name differs from the replica's, so that the connection is not mistaken for that of the
+ * replica itself. */
 PGconn *pg_node_connect(struct data *d, uint8_t node, bool replication, char *why, size_t why_size)
 {
         char port[16];
@@ -95,8 +98,8 @@ PGconn *pg_owner_connect(struct data *d, bool replication, char *why, size_t why
         return pg_node_connect(d, d->want.owner, replication, why, why_size);
 }
 
-/* The history that our own log follows: the highest timeline of which we have the piece with this position.
- */
+/* Returns the timeline of the local WAL at `position`: the highest timeline for which pg_wal has that
+ * segment. */
 static uint32_t own_timeline(const struct data *d, uint64_t position, uint64_t segment_size)
 {
         char path[DATA_PATH + 16], piece[17];
@@ -122,17 +125,19 @@ static uint32_t own_timeline(const struct data *d, uint64_t position, uint64_t s
         return timeline;
 }
 
-/* Any other error, such as a lost connection or a shutdown, says nothing about the histories. */
+/* Classifies the SQLSTATE of a failed START_REPLICATION. Any other error, such as a lost connection or a
+ * shutdown, says nothing about the histories. */
 static enum pg_verdict verdict_of_error(const char *state)
 {
-        if (strcmp(state, "58P01") == 0) /* undefined_file */
+        if (strcmp(state, "58P01") == 0) /* SQLSTATE undefined_file. */
                 return PG_LOG_IS_GONE;
-        /* a position or timeline that is not in the server's history has no error code of its own */
+        /* A position or timeline that is not in the server's history has no error code of its own. */
         return strcmp(state, "XX000") == 0 ? PG_HAS_DIVERGED : PG_OWNER_SILENT;
 }
 
-/* Asks for the log from where we need it, as the follower would, and hears what the answer is. Where that is the very end of a
- * timeline the answer is the next one, whose log may be gone. */
+/* Requests the WAL from position `from`, as the replica would, and classifies the response. At the exact end
+ * of a timeline, the primary responds with the next timeline, which must be tested too because its WAL may be
+ * gone. */
 static enum pg_verdict try_to_stream(struct data *d, PGconn *conn, uint32_t timeline, uint64_t from)
 {
         char sql[96], state[6] = "", *bytes = NULL;
@@ -178,8 +183,9 @@ static enum pg_verdict try_to_stream(struct data *d, PGconn *conn, uint32_t time
         return PG_CAN_FOLLOW;
 }
 
-/* A server that was promoted a moment ago has its new timeline in its control file after its first
- * checkpoint: whoever reads that file before believes that there is nothing to go back from. */
+/* Returns true if the primary's control file shows `timeline`. A newly promoted server records its timeline
+ * there only at its first checkpoint. Before that, pg_rewind would conclude that there is nothing to
+ * rewind. */
 static bool has_written_timeline(struct data *d, uint32_t timeline)
 {
         char why[DATA_TEXT];
@@ -196,7 +202,8 @@ static bool has_written_timeline(struct data *d, uint32_t timeline)
         return written;
 }
 
-/* The system identifier and the size of a WAL segment of the local server. False: it does not answer. */
+/* Reads the system identifier and the WAL segment size of the local server. Returns false if it does not
+ * respond. */
 static bool read_own(struct data *d, uint64_t *ret_system, uint64_t *ret_segment_size)
 {
         PGresult *r = pg_ask(
@@ -210,7 +217,8 @@ static bool read_own(struct data *d, uint64_t *ret_system, uint64_t *ret_segment
         return *ret_system != 0 && *ret_segment_size != 0;
 }
 
-/* Sets pg->fork. `ret_same_number`: the owner's history uses the number of our timeline, too. False: no answer. */
+/* Sets pg->fork from the two timeline histories. Sets *ret_same_number if the primary's history uses the
+ * local timeline's number for a different timeline. Returns false if the primary does not respond. */
 static bool find_fork(struct data *d, PGconn *conn, uint32_t ours, uint32_t theirs, bool *ret_same_number)
 {
         static char own[HISTORY_MAX + 1];
@@ -226,7 +234,8 @@ static bool find_fork(struct data *d, PGconn *conn, uint32_t ours, uint32_t thei
         own[n > 0 ? n : 0] = '\0';
         pg_of(d)->fork = n < 0 ? 0 : pg_history_fork(own, ours, history, theirs);
         text_format(line, sizeof(line), "\n%u\t", ours);
-        /* The same timeline began at the same position, and so it has the same history. */
+        /* If it were the same timeline, it would have begun at the same position and have the same
+         * history. */
         *ret_same_number = n >= 0 && (ours == theirs || strstr(history, line) != NULL) &&
                            strncmp(history, own, (size_t)n) != 0;
         PQclear(r);
@@ -251,8 +260,8 @@ bool pg_has_next_segment(struct data *d)
         return pg_wal_is_complete(pg_path(d, "pg_wal", wal), name);
 }
 
-/* Reads the last used page of the local WAL before `position`, up to that position. The pages after a segment switch are unused.
- * Returns the number of bytes; 0: there are none. */
+/* Reads the last used page of the local WAL before `position`, up to that position. The pages after a segment
+ * switch are unused. Returns the number of bytes, or 0 if there are none. */
 static size_t read_last_page(const struct data *d, uint32_t timeline, uint64_t position,
                              uint64_t segment_size, char to[static COMPARED], uint64_t *ret_start)
 {
@@ -276,7 +285,7 @@ static size_t read_last_page(const struct data *d, uint32_t timeline, uint64_t p
         return !used ? 0 : position - start < COMPARED ? position - start : COMPARED;
 }
 
-/* False: the time is over, or the connection is lost. */
+/* Waits briefly for input. Returns false if the deadline has passed or the connection is lost. */
 static bool receive(PGconn *conn, uint64_t until)
 {
         struct pollfd p = {.fd = PQsocket(conn), .events = POLLIN};
@@ -284,7 +293,8 @@ static bool receive(PGconn *conn, uint64_t until)
         return data_now_ms() < until && (poll(&p, 1, 50) <= 0 || PQconsumeInput(conn) == 1);
 }
 
-/* The primary's reason for sending no WAL, or no more. If it no longer has that WAL, there is nothing to compare. */
+/* Classifies the result with which the primary ends or refuses the stream. If the primary no longer has that
+ * WAL, there is nothing to compare. */
 static enum pg_verdict verdict_of_result(PGresult *result)
 {
         const char *state = PQresultErrorField(result, PG_DIAG_SQLSTATE);
@@ -327,8 +337,9 @@ static enum pg_verdict compare_stream(PGconn *conn, const char *own, size_t n)
         return PG_CAN_FOLLOW;
 }
 
-/* Two servers that are promoted at the same position write identical history files. Only the WAL itself differs. This compares the
- * bytes before our position. It uses a replication connection, because waiting clients may occupy all others. */
+/* Compares the WAL bytes before `position` with the primary's. Two servers that are promoted at the same
+ * position write identical history files, so only the WAL itself shows the difference. A replication
+ * connection is used, because waiting clients may occupy all other connection slots. */
 static enum pg_verdict compare_wal(struct data *d, uint32_t timeline, uint64_t position,
                                    uint64_t segment_size)
 {
@@ -360,8 +371,10 @@ static bool cannot_replay(struct data *d)
         return pg->seen.exhausted && data_now_ms() >= pg->stuck_since + STUCK_MS;
 }
 
-/* A restored server that accepted writes without haven may have stayed on its timeline. Its history then contains our position,
- * but its WAL does not continue ours. compare_wal() cannot see that, because the WAL receiver has overwritten our last segment. */
+/* Returns true if the primary has accepted writes outside haven's control. Such a restored server may have
+ * stayed on its timeline. Its history then contains this replica's position, but its WAL does not continue
+ * the replica's. compare_wal() cannot detect that, because the WAL receiver has overwritten the last local
+ * segment. */
 static bool primary_is_foreign(struct data *d)
 {
         char why[DATA_TEXT];
@@ -386,14 +399,15 @@ static enum pg_verdict compare(struct data *d, PGconn *conn, uint32_t theirs, ui
         if (!find_fork(d, conn, ours, theirs, &same_number))
                 return PG_OWNER_SILENT;
         enum pg_verdict verdict = same_number ? PG_SAME_NUMBER : try_to_stream(d, conn, ours, from);
-        if (verdict == PG_HAS_DIVERGED && ours == theirs) /* we are ahead of the primary of our timeline */
+        /* The replica is ahead of the primary on the same timeline. */
+        if (verdict == PG_HAS_DIVERGED && ours == theirs)
                 verdict = PG_SAME_NUMBER;
         if (verdict == PG_CAN_FOLLOW && (pg_has_mark(d, PG_MARK_PROMOTED) || pg_history_is_due(d)))
                 verdict = compare_wal(d, ours, from, segment_size);
         if (verdict == PG_CAN_FOLLOW && cannot_replay(d) && primary_is_foreign(d))
                 verdict = PG_SAME_NUMBER;
         if (verdict == PG_LOG_IS_GONE &&
-            !pg->seen.exhausted) { /* how far our own WAL goes is not known yet */
+            !pg->seen.exhausted) { /* The end of the local WAL is not known yet. */
                 data_text(d, "replaying the local WAL");
                 return PG_OWNER_NOT_YET;
         }
@@ -449,7 +463,8 @@ enum pg_verdict pg_owner_judge(struct data *d)
         return verdict;
 }
 
-/* Lines of timeline, position where it was left, and a reason: whether that piece of history has `position`. */
+/* Returns true if `history` includes `timeline` up to at least `position`. Each line has a timeline, the
+ * position at which it ended, and a reason. */
 static bool history_has(const char *history, uint32_t timeline, uint64_t position)
 {
         unsigned int number, high, low;

@@ -1,9 +1,11 @@
-/* pg.h - what the files of the PostgreSQL engine share.
+/* Internal declarations of the PostgreSQL engine of haven-data. engine.h describes the interface that an
+ * engine implements, and settings.h the configuration files. In identifiers, "owner" means the primary that
+ * this node replicates from.
  *
- * Every start is a start as a follower: standby.signal is there before each, and again as soon as a promotion
- * has removed it. So neither a reboot, nor systemd's own unit, nor PostgreSQL's own restart after a crash of
- * one process brings up a server that takes writes. The only exception is in limits.c. settings.h describes the
- * configuration files. */
+ * The server always starts as a standby: standby.signal is created before each start, and again as soon as a
+ * promotion has removed it. As a result, neither a reboot, nor PostgreSQL's systemd unit, nor PostgreSQL's
+ * own restart after a process crash brings up a server that accepts writes. The only exception is in
+ * limits.c. */
 #pragma once
 
 #include "data/engine.h"
@@ -13,76 +15,78 @@
 
 #define PG_VERSION_LEAST 13
 #define PG_ROLE          "haven_replica"
-#define PG_STANDBY_NAME  "haven-" /* and the node's name: application_name of a follower */
+#define PG_STANDBY_NAME  "haven-" /* Followed by the node name, this is a replica's application_name. */
 #define PG_SLOT_NAME     "haven_"
 #define PG_HBA_FILE      "haven_hba.conf"
 #define PG_FOREIGN_FILE  "haven.foreign"
-#define PG_NOBODY        "FIRST 1 (\"-\")" /* while nobody has said whom to wait for, nothing is acknowledged */
-#define PG_SAID          2048
-#define PG_PATH          (DATA_PATH + 512)
-#define PG_WAL_NAME      64
-#define PG_WARNING_TEXT  300
-#define PG_REINDEX_FILE  "pgsql_tmp.haven-reindex" /* in a database's directory: see unlogged_tables.c */
+/* A synchronous_standby_names that no replica matches, so that no commit is acknowledged. */
+#define PG_NOBODY       "FIRST 1 (\"-\")"
+#define PG_SAID         2048
+#define PG_PATH         (DATA_PATH + 512)
+#define PG_WAL_NAME     64
+#define PG_WARNING_TEXT 300
+/* Flag file in a database's directory; see unlogged_tables.c. */
+#define PG_REINDEX_FILE "pgsql_tmp.haven-reindex"
 
-/* States in global/pg_control. */
-#define PG_SHUT_DOWN     1 /* cleanly, as a primary */
+/* Cluster states in global/pg_control. */
+#define PG_SHUT_DOWN     1 /* Shut down cleanly as a primary. */
 #define PG_IN_PRODUCTION 6
 
-/* Where things are. */
+/* The locations of the server's programs and files. */
 struct pg_place {
-        int version;                 /* 15; 0: no data and no programs */
-        char programs[DATA_PATH];    /* "": none found */
-        char config[DATA_PATH + 32]; /* "": none */
+        int version;              /* Major version, such as 15; 0 if there are neither data nor programs. */
+        char programs[DATA_PATH]; /* Directory of the executables; "" if none was found. */
+        char config[DATA_PATH + 32]; /* The user's postgresql.conf. */
         char log[DATA_PATH + 64];
         char passfile[DATA_PATH + 32];
 };
 
-/* What pg_controldata says of a server that does not run. */
+/* The output of pg_controldata. */
 struct pg_control {
         bool known;
-        uint64_t system; /* identifier */
+        uint64_t system; /* Database system identifier. */
         uint32_t next_oid;
         uint64_t checkpoint;
-        uint32_t timeline; /* of that */
-        uint64_t least;    /* how far it has to recover before it is whole; 0: it is, or by its own log */
+        uint32_t timeline; /* Timeline of `checkpoint`. */
+        uint64_t least; /* Minimum recovery point; 0 if the data is consistent or needs only its own WAL. */
         uint32_t least_timeline;
-        bool in_production; /* was written when it ended, and did not end cleanly */
+        bool in_production; /* The server has not been shut down cleanly. */
         uint32_t connections, workers, senders, prepared, locks;
         bool wal_minimal;
 };
 
-/* From postmaster.pid. */
+/* The running server, according to postmaster.pid. */
 struct pg_running {
-        pid_t pid;      /* 0: no server runs on this directory */
-        bool leftovers; /* no server, but processes of one */
+        pid_t pid;      /* 0 if no server is running on this directory. */
+        bool leftovers; /* The postmaster has exited, but some of its children have not. */
         uint16_t port;
-        char socket[DATA_PATH]; /* directory */
+        char socket[DATA_PATH]; /* Directory of the Unix socket. */
 };
 
-/* The last look. */
+/* The state of the server at the last look. */
 struct pg_seen {
-        bool up;        /* has answered */
-        bool recovery;  /* follows, or follows nobody */
-        bool ours;      /* runs with our settings */
-        bool exhausted; /* has replayed all that it has, and waits for more */
+        bool up;        /* The server responded. */
+        bool recovery;  /* The server is a standby, with or without a primary. */
+        bool ours;      /* The server runs with haven's settings. */
+        bool exhausted; /* The server has replayed all WAL that it has, and is waiting for more. */
         bool streams;
-        bool paused;        /* replay */
-        bool delaying;      /* replay waits for recovery_min_apply_delay, */
-        uint32_t delay;     /* which is so many seconds */
-        char from[64];      /* whom: address */
-        uint64_t silent_ms; /* since when it has said nothing */
+        bool paused;        /* Replay is paused. */
+        bool delaying;      /* Replay is waiting for recovery_min_apply_delay. */
+        uint32_t delay;     /* recovery_min_apply_delay in seconds. */
+        char from[64];      /* Address of the server from which WAL is streamed. */
+        uint64_t silent_ms; /* Time since the last message from that server. */
         uint64_t position, replayed;
-        bool whole; /* no record is half written */
+        bool whole; /* No WAL record is partly flushed. */
         char names[4096], conninfo[2048], started[40];
-        char reloaded[40]; /* when the server last read its configuration */
+        char reloaded[40]; /* When the server last read its configuration. */
 };
 
-/* In the order in which the status shows them. */
+/* Warnings, in the order in which the status shows them. */
 enum pg_warning {
         PG_WARN_PROMOTION,
         PG_WARN_CONFIG,
-        PG_WARN_RESTART,   /* not in the status */
-        PG_WARN_DIFFERENT, /* not in the status */
+        PG_WARN_RESTART,   /* Not shown in the status. */
+        PG_WARN_DIFFERENT, /* Not shown in the status. */
         PG_WARN_COMMIT,
         PG_WARN_ARCHIVE,
         PG_WARN_FORMER,
@@ -98,128 +102,141 @@ enum pg_warning {
 enum pg_archive_mode { PG_ARCHIVE_ON, PG_ARCHIVE_OFF, PG_ARCHIVE_ALWAYS };
 
 struct pg_archive {
-        uint64_t former; /* the node from which this one replicated last, as a bit; 0: it has returned */
+        /* Bit of the node from which this node last replicated; 0 once that node has returned. */
+        uint64_t former;
         uint64_t former_due;
-        enum pg_archive_mode mode; /* by the user's files; assumed to be on until they are read */
-        char name[PG_WAL_NAME];    /* the file for which archive_command ran last */
-        char error[160];           /* of that run; "": none */
-        uint64_t began, due;       /* of the last and the next run */
-        uint32_t conflict;         /* a timeline whose number the primary uses for different WAL; 0: none */
-        bool spooled;              /* the spool had files at the last check */
-        bool copying;              /* more files must be copied to the spool */
+        /* archive_mode in the user's files; assumed to be on until they are read. */
+        enum pg_archive_mode mode;
+        char name[PG_WAL_NAME]; /* The file for which archive_command ran last. */
+        char error[160];        /* Error of that run; "" if it succeeded. */
+        uint64_t began, due;    /* Start times of the last and the next run. */
+        /* A timeline whose number the primary uses for different WAL; 0 if there is none. */
+        uint32_t conflict;
+        bool spooled; /* The spool had files at the last check. */
+        bool copying; /* More files must be copied to the spool. */
 };
 
 struct pg_unlogged {
-        uint32_t digest; /* of the init forks at the last scan */
+        uint32_t digest; /* Digest of the init forks at the last scan. */
         uint64_t scan_due, names_due;
-        PGconn *reindex; /* NULL: no REINDEX is running */
+        PGconn *reindex; /* Connection of the running REINDEX; NULL if there is none. */
         char reindex_file[PG_PATH];
 };
 
 /* The user's configuration files (settings.c). */
 struct pg_files {
         struct pg_conf conf;
-        bool validated; /* PostgreSQL has checked the files that had this digest: */
+        bool validated; /* PostgreSQL has validated the files whose digest is `digest`. */
         uint32_t digest;
-        char error[DATA_TEXT]; /* "": they load */
-        uint64_t error_until;  /* the next check; the cause can be elsewhere, such as a missing locale */
-        bool blocks_reload;    /* with this error, a reload applies nothing */
-        bool followed;         /* haven's files were generated from them */
+        char error[DATA_TEXT]; /* "" if the files are valid. */
+        /* When to validate invalid files again. The cause can be elsewhere, such as a missing locale. */
+        uint64_t error_until;
+        bool blocks_reload; /* Because of this error, a reload applies nothing. */
+        bool followed;      /* haven's files have been generated from the current files. */
         bool reload_due;
-        int hba_error;     /* of the last pg_hba_write(), if negative */
-        uint32_t reported; /* digest of the overrides in the last event */
+        int hba_error;     /* Result of the last pg_hba_write(); an error if negative. */
+        uint32_t reported; /* Digest of the overrides in the last event. */
 };
 
 enum pg_limits_phase {
         PG_LIMITS_IDLE,
-        PG_LIMITS_PROMOTING, /* a restart follows this promotion */
+        PG_LIMITS_PROMOTING, /* A restart will follow this promotion. */
         PG_LIMITS_STOPPING,
-        PG_LIMITS_LAUNCHING, /* the new postmaster has not written its PID file yet */
+        PG_LIMITS_LAUNCHING, /* The new postmaster has not written its PID file yet. */
         PG_LIMITS_STARTING
 };
 
 struct pg_limits {
         enum pg_limits_phase phase;
-        struct epoch epoch;    /* of that promotion */
-        uint32_t tried;        /* digest of the files with which the restart has not succeeded */
-        uint64_t restart_from; /* earliest time for the next restart of a replica with raised limits */
+        struct epoch epoch;    /* Epoch of the promotion. */
+        uint32_t tried;        /* Digest of the files with which the restart has not succeeded. */
+        uint64_t restart_from; /* Earliest time for the next restart of a replica with raised limits. */
 };
 
 struct pg_readiness {
         uint64_t files_due, tls_due, compare_due;
-        char compared[40]; /* pg_seen.reloaded at the last comparison with the primary */
+        char compared[40]; /* pg_seen.reloaded at the last comparison with the primary. */
         char tls_error[DATA_TEXT];
 };
 
+/* The private state of the PostgreSQL engine (data.own). Times are from data_now_ms(). */
 struct pg {
         struct pg_files files;
         struct pg_limits limits;
         struct pg_readiness readiness;
         struct pg_place place;
-        struct pg_control control; /* known only while no server runs */
+        struct pg_control control; /* Invalidated by each look while the server is running. */
         struct pg_running running;
         struct pg_seen seen;
-        PGconn *conn; /* to our server, NULL: none */
-        PGconn *side; /* for what takes long: a checkpoint */
+        PGconn *conn; /* Connection to the local server; NULL if there is none. */
+        PGconn *side; /* Second connection, for a checkpoint that runs in the background. */
         bool side_proves;
 
-        uint8_t start_owner;  /* whom it was started to follow */
-        uint64_t start_began; /* when the server was started, data_now_ms(); 0: not by us, or seen up since */
-        off_t log_before;     /* size of its log then */
-        pid_t stopping;       /* was told to end, */
-        uint64_t stop_began, flush_began; /* then; and to write out its pages before that, 0: not yet */
+        uint8_t start_owner; /* The primary at the time that the server was started. */
+        /* When haven started the server; 0 if it did not, or once the server has responded. */
+        uint64_t start_began;
+        off_t log_before; /* Size of the server's log at that time. */
+        pid_t stopping;   /* The process that was told to shut down. */
+        /* When the shutdown and the checkpoint before it began; 0 if not yet. */
+        uint64_t stop_began, flush_began;
         int starts_failed;
 
-        /* Whom the server waits for (wait.c). */
-        bool defined;                   /* it is proven that sessions look at the list at all */
-        uint64_t asked;                 /* by the last list that was wanted here; */
-        bool asked_any;                 /* there was one */
-        uint64_t waits;                 /* in force */
-        char proven[4096];              /* the list that every sender of WAL has read */
-        uint64_t since[DATA_NODES_MAX]; /* position that a follower must have confirmed to be complete */
-        uint64_t heard[DATA_NODES_MAX]; /* when it last confirmed something */
+        /* Synchronous replication (wait.c). */
+        bool defined;                   /* Commits are known to check synchronous_standby_names. */
+        uint64_t asked;                 /* The nodes of the last pg_wait_set(). */
+        bool asked_any;                 /* `asked` is valid. */
+        uint64_t waits;                 /* The nodes that commits are known to wait for. */
+        char proven[4096];              /* The last list that every WAL sender is known to have read. */
+        uint64_t since[DATA_NODES_MAX]; /* Position that each replica must have flushed to be complete. */
+        uint64_t heard[DATA_NODES_MAX]; /* When each replica last sent a reply. */
         char reply[DATA_NODES_MAX][48];
 
-        /* What the note in the memory holds. */
+        /* `position`, `replacing` and `defined_for` are stored in the note of the state file. */
         uint64_t position;
-        bool rewound;   /* the latest repair was a rewind */
-        bool replacing; /* a rewind has begun and not ended: what is there cannot be started */
+        bool rewound;   /* The latest resynchronization was a rewind. */
+        bool replacing; /* A rewind or deletion is incomplete, so the data must not be started. */
         char defined_for[40];
 
-        uint64_t mark, mark_at; /* what had been received at that time, and is replayed later */
+        /* A received position and its time, for measuring the lag when it is replayed. */
+        uint64_t mark, mark_at;
         uint64_t position_saved, position_next;
         bool position_proven;
-        bool prepared;       /* leader: role, slots, checkpoint are seen to */
-        bool restart;        /* the server has to end first */
-        char why[DATA_TEXT]; /* it cannot be asked */
+        bool prepared;       /* The replication role, slots and checkpoint after a promotion are done. */
+        bool restart;        /* The server must be stopped and started again. */
+        char why[DATA_TEXT]; /* Why the server cannot be queried. */
         uint64_t house_due, ask_due, commit_due;
-        uint64_t slots_due;     /* the next comparison with the primary's slots */
-        uint64_t house_from;    /* before, what can wait does: it has just begun to lead */
-        uint64_t hurries_until; /* then the user's wal_init_zero counts again; UINT64_MAX: it does */
-        bool marked;            /* as it was when the server last ran */
-        bool was_marked;  /* the data that has gone back counted, and does again as soon as it is whole */
-        bool diverged;    /* has to go back before it can follow */
-        bool worthless;   /* may be deleted: the owner has all of it, apart from the WAL after `fork` */
-        bool needs_clone; /* cannot follow as it is, nor go back */
-        bool swapping;    /* the new copy is whole, and is put into its place */
+        uint64_t slots_due;  /* Time of the next comparison with the primary's slots. */
+        uint64_t house_from; /* Nonurgent work is deferred until this time after a promotion. */
+        /* When to restore the user's wal_init_zero; UINT64_MAX once it is restored. */
+        uint64_t hurries_until;
+        bool marked; /* The data had a valid marker when the server last ran. */
+        /* The rewound data had a valid marker, which is restored once the data is consistent. */
+        bool was_marked;
+        bool diverged;  /* The data must be rewound before it can replicate. */
+        bool worthless; /* The data may be deleted: the primary has all of it, except the WAL after `fork`. */
+        bool needs_clone; /* The data can neither replicate nor be rewound, and needs a new copy. */
+        bool swapping;    /* The new copy is complete, and is being moved into place. */
         uint8_t copied_from;
         struct {
                 dev_t device;
                 uint64_t bytes;
-        } shortage[32];         /* the space that was missing for the last attempt at a copy */
-        size_t shortage_count;  /* may exceed the size of the array */
-        uint64_t last_position; /* of the server that ran last */
-        uint64_t fork; /* where our WAL leaves the owner's history; UINT64_MAX: nowhere; 0: not known */
+        } shortage[32];         /* The space that was missing on each disk in the last attempt at a copy. */
+        size_t shortage_count;  /* May exceed the size of the array. */
+        uint64_t last_position; /* Position of the server when it last ran. */
+        /* Position at which the local WAL diverges from the primary's; UINT64_MAX if it does not, 0 if
+         * unknown. */
+        uint64_t fork;
         uint64_t stuck_at,
-                stuck_since; /* the position after which received WAL was not replayed, and since when */
-        uint8_t judged_by;   /* the owner to which `fork`, `diverged` and `worthless` refer */
+                /* The position after which received WAL is not being replayed, and since when. */
+                stuck_since;
+        uint8_t judged_by; /* The primary to which `fork`, `diverged` and `worthless` refer. */
 
-        char warning[PG_WARNINGS][PG_WARNING_TEXT]; /* "": none */
-        bool commit_checked;                        /* the server's settings, since it last read them */
+        char warning[PG_WARNINGS][PG_WARNING_TEXT]; /* "" means no warning. */
+        bool commit_checked; /* commit.c has checked the settings since the server last read them. */
         struct pg_archive archive;
         struct pg_unlogged unlogged;
-        char saved[PG_PATH]; /* the directory of the last pg_keep_save() */
-        bool saving;         /* that call failed */
+        char saved[PG_PATH]; /* The directory of the last pg_keep_save(). */
+        bool saving;         /* The last pg_keep_save() failed. */
 };
 
 static inline struct pg *pg_of(const struct data *d)
@@ -227,153 +244,177 @@ static inline struct pg *pg_of(const struct data *d)
         return d->own;
 }
 
-/* Whether there is somebody else to follow. */
+/* Returns true if this node is to replicate from another node. */
 static inline bool pg_has_owner(const struct data *d)
 {
         return d->want.goal == DATA_FOLLOW && d->want.owner != DATA_NOBODY &&
                d->want.owner != d->settings.self;
 }
 
-/* sql.c. Everything is bounded by `ms`. */
+/* A libpq connection parameter. The libpq wrappers that follow (sql.c) wait for at most `ms` milliseconds. */
 struct pg_option {
         const char *name, *value;
 };
-/* While something can be read there, waits end at once: for what is asked of another machine, while the core
- * may want something else. -1: nothing does so. */
+/* Makes all waits end at once while `fd` is readable; -1 turns this off. Used for queries to other nodes, so
+ * that a message from haven-core is not delayed. */
 void pg_interrupt_by(int fd);
-/* Ends with a NULL name. NULL, and `why` says it. */
+/* Connects to a server. `options` ends with a NULL name. Returns NULL with a message in `why` on failure. */
 PGconn *pg_connect(const struct pg_option *options, uint32_t ms, char *why, size_t why_size);
-#define PG_SIMPLE (-1) /* for `n`: by the protocol that a replication connection knows */
-/* NULL: no answer in time, or an error; PQerrorMessage() says which, and `state` (may be NULL) its SQLSTATE.
- */
+/* Pass as `n` to use the simple query protocol, which replication connections require. */
+#define PG_SIMPLE (-1)
+/* Runs a statement with `n` parameters and returns its last result, which the caller frees with PQclear().
+ * Returns NULL after a timeout or an error, or if `conn` is NULL. `state`, which may be NULL, receives the
+ * SQLSTATE of an error. */
 PGresult *pg_ask(PGconn *conn, uint32_t ms, const char *sql, int n, const char *const *values, char state[6]);
 bool pg_do(PGconn *conn, uint32_t ms, const char *sql);
-const char *pg_value(const PGresult *result, int row, int column); /* "" for null */
+/* Returns "" for SQL NULL or a missing value. */
+const char *pg_value(const PGresult *result, int row, int column);
 uint64_t pg_number(const PGresult *result, int row, int column);
-/* The first line of an error, without "ERROR:  ". */
+/* Copies the first line of the connection's error message, without the severity. */
 void pg_reason(const PGconn *conn, char *to, size_t size);
-/* name='value' for a connection string; backslashes and quotes are quoted. */
+/* Appends name='value' to a connection string, escaping backslashes and quotes. */
 void pg_conninfo_add(char *to, size_t size, const char *name, const char *value);
 
-/* place.c */
+/* Locates the server's programs, configuration and log (place.c). */
 void pg_place_find(struct data *d);
-/* Says why if the programs that were found are none for the data here. */
+/* Returns true if the programs that were found can run the local data. Otherwise sets the status text. */
 bool pg_programs_fit(struct data *d);
 void pg_control_read(struct data *d);
 void pg_running_read(struct data *d);
-/* The major version in PG_VERSION; 0: there is no data. */
+/* Returns the major version in PG_VERSION, or 0 if there is no data. */
 int pg_data_version(const struct data *d);
 bool pg_has_data(const struct data *d);
-/* What is there is neither data nor nothing: an errno, ENOTEMPTY for something else; 0: it is one of both. */
+/* Returns 0 if the data directory is missing, is empty or contains a database. Otherwise returns a positive
+ * errno, which is ENOTEMPTY for other contents. */
 int pg_data_error(const struct data *d);
-/* The same in words, for a step: true when it has to end there. */
+/* Returns true and sets the status text if the server is stopped and pg_data_error() reports an error. The
+ * step must then fail. */
 bool pg_data_refuses(struct data *d);
-/* A server that was made and never used: no object was ever created by anybody. */
+/* Returns true if the stopped database has never been used, meaning that no object was created after
+ * initdb. */
 bool pg_is_fresh(const struct data *d);
-/* Runs a program and keeps what it says on standard output. False: it failed, or took longer. */
+/* Runs a program, waits for it, and captures its standard output. Returns false if it fails or takes longer
+ * than `ms`. */
 bool pg_capture(char *const argv[], char *to, size_t size, uint32_t ms);
 
-/* settings.c */
-/* The value that a server would start with, by its own reading of the configuration files. */
+/* Parameters and configuration files (settings.c). */
+/* Reads the value with which the server would start, by running `postgres -C`. */
 bool pg_setting_read(struct data *d, const char *name, char *to, size_t size);
-/* The port of the server, also if it is not running. */
+/* Returns the port of the server, even if it is not running. */
 uint16_t pg_port(const struct data *d);
-/* Changes a parameter of the running server, and reloads it. NULL: back to the user's value. */
+/* Changes a parameter of the running server and reloads it. A NULL `value` restores the user's value. Returns
+ * false and sets the status text on failure. */
 bool pg_set(struct data *d, const char *name, const char *value);
-/* Copies a line of pg_hba.conf; names of files that are relative to its directory become absolute. */
+/* Copies a line of pg_hba.conf, making the file names that are relative to `directory` absolute. */
 void pg_hba_line(const char *line, const char *directory, char *to, size_t size);
-bool pg_signal_write(const struct data *d); /* standby.signal, on disk */
+bool pg_signal_write(const struct data *d); /* Creates and syncs standby.signal. */
 bool pg_passfile_write(struct data *d);
 
-/* server.c */
-enum data_step pg_start(struct data *d); /* as a follower; AGAIN until it answers */
-enum data_step pg_stop(struct data *d);  /* AGAIN until it is gone, DONE then */
-/* Of one that was told to: it serves nobody any more, though it may still be there. */
+/* Starting and stopping (server.c). */
+enum data_step pg_start(struct data *d); /* Starts a standby; DATA_AGAIN until it responds. */
+enum data_step pg_stop(struct data *d);  /* DATA_AGAIN until the server has exited, then DATA_DONE. */
+/* Returns true if a server that is shutting down no longer serves anyone, although its process may still
+ * exist. */
 bool pg_has_ended(const struct data *d);
 
-/* limits.c: the restart after a promotion that applies lower limits. */
-void pg_limits_plan(struct data *d); /* immediately before the promotion */
-/* While this is true, the server is not looked at, and pg_limits_restart() is the only step. */
+/* The restart after a promotion that applies lower limits (limits.c). */
+void pg_limits_plan(struct data *d); /* Call immediately before the promotion. */
+/* Returns true during the restart. The server is then not inspected, and pg_limits_restart() is the only
+ * step. */
 bool pg_limits_restarting(const struct data *d);
 void pg_limits_before_look(struct data *d);
 void pg_limits_after_look(struct data *d);
 enum data_step pg_limits_restart(struct data *d);
 
-/* readiness.c. Without `thorough`, only changes to the user's files are passed on. */
+/* Checks the server's configuration (readiness.c). Without `thorough`, only applies changes in the user's
+ * files. */
 void pg_readiness_look(struct data *d, bool thorough);
-/* Whether the server would start with the user's files as they are now. */
+/* Returns true if the server would start with the user's current files. Otherwise stores the reason in
+ * `why`. */
 bool pg_would_start(struct data *d, char why[static DATA_TEXT]);
 
-/* check.c */
+/* Implements data_engine.check() (check.c). */
 void pg_check(struct data *d);
 
-/* wait.c */
-/* The list for these nodes; NOBODY for a follower. Its order differs from the present one's in each place, so
- * that the priorities show which sender of WAL has read it. */
+/* Synchronous replication (wait.c). */
+/* Builds the value of synchronous_standby_names for `nodes`. Each node gets a different position than in the
+ * current list, so that the priorities show which WAL senders have read the new one. For an empty set, the
+ * value is "", or PG_NOBODY in strict mode. */
 void pg_wait_list(const struct data *d, uint64_t nodes, char *to, size_t size);
+/* Returns the nodes that a value of synchronous_standby_names names. */
 uint64_t pg_wait_nodes(const struct data *d, const char *list);
-/* Fills waits, complete, answers and the followers of d->is. */
+/* Fills in `waits`, `complete`, `answers`, `told` and `follower` of d->is. */
 void pg_wait_look(struct data *d);
-/* Ends the connections of followers that are silent: before a stop. */
+/* Ends the connections of unresponsive and asynchronous replicas. Called before a shutdown. */
 void pg_wait_give_up(struct data *d);
-/* Beside the loop; `proves`: that commits look at the list, which was empty before. */
+/* Starts a checkpoint in the background. With `proves`, its completion proves that commits check
+ * synchronous_standby_names, which was empty before. */
 void pg_checkpoint(struct data *d, bool proves);
-/* Sees to it that the server waits for `nodes`. True: in force. */
+/* Takes one step toward making commits wait for `nodes`. Returns true once that is in effect. */
 bool pg_wait_set(struct data *d, uint64_t nodes);
 
-/* owner.c: what a follower finds out from the owner. */
+/* Connect to the server of another node as the replication role (owner.c). Return NULL with a message in
+ * `why` on failure. */
 PGconn *pg_node_connect(struct data *d, uint8_t node, bool replication, char *why, size_t why_size);
 PGconn *pg_owner_connect(struct data *d, bool replication, char *why, size_t why_size);
 void pg_owner_conninfo(const struct data *d, char *to, size_t size);
+/* The result of comparing this replica with the primary. */
 enum pg_verdict {
-        PG_OWNER_SILENT,  /* cannot be asked now; data_text() says why */
-        PG_OWNER_NOT_YET, /* does not lead yet, or has not written down that it does */
-        PG_CAN_FOLLOW,    /* would send what we need */
-        PG_HAS_DIVERGED,  /* we have what it has not */
-        PG_SAME_NUMBER, /* has used the number of our timeline for a different one, which pg_rewind cannot see */
-        PG_LOG_IS_GONE, /* it no longer has what we need */
-        PG_IS_ANOTHER,  /* is of another database system */
+        PG_OWNER_SILENT,  /* The comparison is not possible now; the status text has the reason. */
+        PG_OWNER_NOT_YET, /* The primary's promotion or the replay of the local WAL is not complete. */
+        PG_CAN_FOLLOW,    /* The primary can send the WAL that the replica needs. */
+        PG_HAS_DIVERGED,  /* The replica has WAL that the primary does not have. */
+        /* The primary uses the replica's timeline number for different WAL, which pg_rewind cannot detect. */
+        PG_SAME_NUMBER,
+        PG_LOG_IS_GONE, /* The primary no longer has the WAL that the replica needs. */
+        PG_IS_ANOTHER,  /* The primary has a different system identifier. */
 };
 enum pg_verdict pg_owner_judge(struct data *d);
-/* For one that does not start since it knows the owner's history already, and has itself gone another way before
- * its last checkpoint: forgets what it knows, so that it can start, and then go back. Whether it was so. */
+/* Repairs a server that cannot start because it has the primary's newer timeline history, but diverged from
+ * it before its last checkpoint. Deletes those history files, so that the server can start and then be
+ * rewound; unique data gets a new copy instead. Returns true if it changed anything. */
 bool pg_owner_forget(struct data *d);
 
-/* clone.c */
-/* A new copy, made beside the old one; a server is ended only to put it into its place. DONE: it is there. */
+/* Resynchronization (clone.c). */
+/* Takes one step toward a new copy, which is made next to the old data. The server is stopped only to move
+ * the copy into place. Returns DATA_DONE when that is done. */
 enum data_step pg_clone(struct data *d);
-/* Back to where the histories part. DONE: can follow. A clone comes next when that is not possible. */
+/* Takes one step toward rewinding the data to where the histories diverge. Returns DATA_DONE when the server
+ * can replicate. If the rewind fails, requests a new copy. */
 enum data_step pg_rewind(struct data *d);
-/* Ends a copying that nobody wants any more. False: something has to come to its end first. */
+/* Cancels a copy that is no longer needed. Returns false while the caller must wait for a job to exit. */
 bool pg_clone_end(struct data *d);
-/* Removes what an abandoned copy has left. Called periodically while the server runs. */
+/* Removes the remains of an abandoned copy. Called periodically while the server runs. */
 void pg_clone_tidy(struct data *d);
 
-/* slots.c: places in the log that the server keeps for its followers, on all nodes: whoever leads next has
- * them at once. One of a follower keeps nothing. */
+/* Replication slots for the other nodes (slots.c). Every server has them, so that they exist as soon as it is
+ * promoted. The slots on a replica retain no WAL. */
 void pg_slot_name(const struct data *d, uint8_t node, char *to, size_t size);
 void pg_slots_keep(struct data *d);
 bool pg_slot_create(PGconn *conn, const char *name, bool reserve_wal);
 void pg_slot_drop(PGconn *conn, const char *name);
 
-/* user_slots.c: copies the primary's other physical slots to a replica, and reports stale and missing slots. */
+/* Copies the primary's other physical slots to a replica, and reports stale and missing slots
+ * (user_slots.c). */
 void pg_user_slots_keep(struct data *d);
 
-/* lead.c */
+/* Implements data_engine.lead() (lead.c). */
 enum data_step pg_lead(struct data *d);
 
-/* commit.c. Without `thorough`, only what must not wait is checked. */
+/* Checks the settings that affect the durability of commits (commit.c). Without `thorough`, runs only the
+ * urgent checks. */
 void pg_commit_look(struct data *d, bool thorough);
 
-/* warnings.c */
+/* Sets a warning, and logs an event if it is new (warnings.c). */
 void pg_warn(struct data *d, enum pg_warning kind, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
 void pg_warn_clear(struct data *d, enum pg_warning kind);
-/* Passes the warnings that need an administrator's attention to the core. Called in every turn. */
+/* Passes the warnings that need an administrator's attention to haven-core. Called in every loop
+ * iteration. */
 void pg_warnings_report(struct data *d);
 /* Sets the status text to `state`, followed by all warnings. */
 void pg_status(struct data *d, const char *state);
-/* A list for a warning: "a, b and 3 more". */
+/* A list of names for a warning, such as "a, b and 3 more". */
 struct pg_names {
         char text[200];
         unsigned int more;
@@ -381,90 +422,105 @@ struct pg_names {
 void pg_names_add(struct pg_names *names, const char *name);
 const char *pg_names_text(const struct pg_names *names, char to[static PG_WARNING_TEXT]);
 
-/* files.c. The functions that make a path return `to`. */
+/* File helpers (files.c). Those that build a path return `to`; those that return int return 0 or a negative
+ * errno. */
 char *pg_path(const struct data *d, const char *file, char to[static PG_PATH]);     /* DATA/file */
 char *pg_beside(const struct data *d, const char *suffix, char to[static PG_PATH]); /* DATA.suffix */
-/* The same, or a name in the directory of the memory if nothing can be created beside the data. */
+/* Like pg_beside(), but uses the directory of the state file if nothing can be created next to the data
+ * directory. */
 char *pg_outside(const struct data *d, const char *suffix, char to[static PG_PATH]);
-/* True only if the file is known not to exist. */
+/* Returns true only if the file is known not to exist. */
 bool pg_is_absent(const char *path);
 int pg_sync(const char *path);
 int pg_sync_parent(const char *path);
 int pg_touch(const char *path);
 int pg_make_directory(const char *path);
 int pg_copy_file(const char *from, const char *to);
-/* The state and the position of the last checkpoint, from global/pg_control. */
+/* Reads the cluster state and the position of the last checkpoint from global/pg_control. */
 int pg_state_read(const struct data *d, uint32_t *ret_state, uint64_t *ret_checkpoint);
 
-/* wal.c */
+/* A WAL segment file (wal.c). */
 struct pg_segment {
         uint32_t timeline;
         uint64_t start, size;
 };
-/* False: the file is not a WAL segment, or has not been written yet. */
+/* Describes the segment `name`. Returns false if the file is not a WAL segment, or has not been written
+ * yet. */
 bool pg_wal_segment(const char *directory, const char *name, struct pg_segment *ret_segment);
-/* Whether the server went on to the next segment of the same timeline. */
+/* Returns true if the server has continued with the next segment of the same timeline. */
 bool pg_wal_is_complete(const char *directory, const char *name);
-/* Copies the used pages of a segment, from the one that contains `from`, into a sparse file. */
+/* Copies the used pages of a segment, starting with the page that contains `from`, into a sparse file. */
 int pg_wal_copy_from(const char *source, const struct pg_segment *segment, uint64_t from, const char *target);
-/* The position up to which two timelines share their WAL, given their history files; UINT64_MAX: all of it. */
+/* Returns the position up to which two timelines share their WAL, given their history files; UINT64_MAX if
+ * they share all of it. */
 uint64_t pg_history_fork(const char *ours, uint32_t our_timeline, const char *theirs,
                          uint32_t their_timeline);
 
-/* keep.c */
+/* Flag files in the data directory that record where the data came from (keep.c). */
 enum pg_mark {
-        PG_MARK_FOREIGN, /* the server was a primary outside haven's control: no history can be trusted */
-        PG_MARK_UNIQUE,  /* the data was found or restored, or acknowledged commits without a replica */
-        PG_MARK_PROMOTED, /* its timeline may be unknown to others: compare it with the owner's before connecting */
-        PG_MARK_PROMOTING, /* standby.signal may be missing because haven has promoted the server */
+        /* The server was a primary outside haven's control, so its history cannot be trusted. */
+        PG_MARK_FOREIGN,
+        /* The data was found or restored, or has commits that were acknowledged without a replica. */
+        PG_MARK_UNIQUE,
+        /* Other nodes may not know the local timeline, so it must be compared with the primary's before
+         * connecting. */
+        PG_MARK_PROMOTED,
+        PG_MARK_PROMOTING, /* standby.signal may be missing because haven has promoted the server. */
         PG_MARKS
 };
 bool pg_has_mark(const struct data *d, enum pg_mark mark);
 int pg_mark(const struct data *d, enum pg_mark mark);
 void pg_unmark(const struct data *d, enum pg_mark mark);
 bool pg_is_foreign(const struct data *d);
-/* Whether the directory as a whole must be kept if it cannot replicate as it is. */
+/* Returns true if the whole data directory must be kept in case it cannot replicate as it is. */
 bool pg_is_unique(const struct data *d);
-/* Whether pg_wal still has all the WAL after `fork`. */
+/* Returns true if pg_wal still has all the WAL after `fork`. */
 bool pg_keep_is_possible(const struct data *d, uint64_t fork);
-/* Saves the configuration files and the WAL after `fork` in pg->saved. False: data_text() says why. */
+/* Saves the configuration files and the WAL after `fork` in pg->saved. Returns false and sets the status text
+ * on failure. */
 bool pg_keep_save(struct data *d, uint64_t fork);
 
-/* unlogged.c. False: data_text() says why. */
-bool pg_unlogged_stash(struct data *d, uint32_t state, uint64_t checkpoint); /* before a start */
-bool pg_unlogged_restore(struct data *d);  /* immediately before the promotion */
-bool pg_unlogged_promoted(struct data *d); /* when recovery has ended */
-void pg_unlogged_expire(struct data *d);   /* on a running standby */
-/* Visits the directory of each database in each tablespace, until the result is not 0, and returns that result. */
+/* Preservation of UNLOGGED tables (unlogged.c). The functions return false and set the status text on
+ * failure. */
+bool pg_unlogged_stash(struct data *d, uint32_t state, uint64_t checkpoint); /* Call before a start. */
+bool pg_unlogged_restore(struct data *d);  /* Call immediately before the promotion. */
+bool pg_unlogged_promoted(struct data *d); /* Call when recovery has ended. */
+void pg_unlogged_expire(struct data *d);   /* Call on a running standby. */
+/* pg_each_database() calls `visit` for the directory of each database in each tablespace. It stops at the
+ * first nonzero result, and returns that result. */
 typedef int pg_visit(const char *directory, void *user);
 int pg_each_database(const struct data *d, pg_visit *visit, void *user);
-/* The sorted file numbers of the unlogged relations in such a directory. The caller frees them. */
+/* Lists the file numbers of the unlogged relations in a database directory, in sorted order. The caller frees
+ * the list. Returns 0 or a negative errno. */
 int pg_unlogged_list(const char *directory, unsigned long **ret_numbers, size_t *ret_count);
 
-/* unlogged_tables.c */
+/* Updates the warning that lists the UNLOGGED tables (unlogged_tables.c). */
 void pg_unlogged_report(struct data *d);
 /* Continues a REINDEX. With `search`, also looks for a database that needs one. */
 void pg_unlogged_reindex(struct data *d, bool search);
 
-/* archive.c */
-/* Before a start. If `ret_any` is set, the server must not recycle segments. False: data_text() says why. */
+/* WAL that a former primary has not archived (archive.c). */
+/* Spools the unarchived WAL before a start. If *ret_any is set, the server must not recycle segments. Returns
+ * false and sets the status text on failure. */
 bool pg_archive_spool(struct data *d, uint32_t state, bool *ret_any);
-/* Before the promotion. */
+/* Returns the spooled files to the server's own archiver. Call this before the promotion. */
 void pg_archive_hand_back(const struct data *d);
-/* Before pg_wal is overwritten or replaced. */
+/* Takes one step toward moving the spool out of the data directory. Call this before pg_wal is overwritten or
+ * replaced. */
 enum data_step pg_archive_move_out(struct data *d);
-/* After a rewind, which has copied the .ready files of the source. The source archives those segments itself. */
+/* Clears the .ready files that a rewind has copied from its source, which archives those segments itself. */
 void pg_archive_rewound(const struct data *d);
-/* False: archive_command is still running. It is ended if it takes too long. */
+/* Returns false while archive_command is running. Terminates the command if it takes too long. */
 bool pg_archive_is_idle(struct data *d);
 void pg_archive_look(struct data *d, bool thorough);
 /* Replaces %p, %f and %% in an archive_command. */
 void pg_archive_expand(const char *command, const char *name, char *to, size_t size);
 
-/* postgresql.c */
+/* Saves the engine's note in the state file (postgresql.c). */
 void pg_note_write(struct data *d);
 void pg_disconnect(struct data *d);
-/* A session of our own in a database of the local server. Its commits wait for no replica. NULL: `why` says why. */
+/* Opens a session in a database of the local server. Its commits do not wait for any replica. Returns NULL
+ * with a message in `why` on failure. */
 PGconn *pg_connect_local(const struct data *d, const char *database, char *why, size_t why_size);
-/* Whether the server may connect to the owner yet. */
+/* Returns true if there is a primary and the server may connect to it. */
 bool pg_may_replicate(const struct data *d);

@@ -1,4 +1,5 @@
-/* place.c - where a PostgreSQL server has its things, and what its files say of it. */
+/* Locates the programs and files of the local PostgreSQL server, and reads its state from pg_control and
+ * postmaster.pid. */
 #include "data/postgresql/pg.h"
 
 #include "base/file.h"
@@ -20,10 +21,9 @@
 #include <unistd.h>
 
 #define DEBIAN_DATA       "/var/lib/postgresql/"
-#define FIRST_USER_OBJECT 16384 /* smaller identifiers are given by initdb alone */
+#define FIRST_USER_OBJECT 16384 /* Only initdb assigns smaller OIDs. */
 #define PROGRAM_MS        5000
 
-/* A child of our own, apart from jobs: short and waited for. */
 bool pg_capture(char *const argv[], char *to, size_t size, uint32_t ms)
 {
         uint64_t until = data_now_ms() + ms;
@@ -98,7 +98,8 @@ int pg_data_error(const struct data *d)
         return error != 0 ? error : any && !pg_has_data(d) ? ENOTEMPTY : 0;
 }
 
-/* /var/lib/postgresql/15/main; false: another place. */
+/* Returns true if the data directory has a Debian path, such as /var/lib/postgresql/15/main, and extracts the
+ * version and cluster name. */
 static bool is_debian(const struct data *d, int *ret_version, char name[static DATA_NAME])
 {
         char rest[DATA_PATH];
@@ -111,7 +112,7 @@ static bool is_debian(const struct data *d, int *ret_version, char name[static D
                strspn(rest + n, "/") == strlen(rest + n);
 }
 
-/* 0: no server there. */
+/* Returns the major version of the postgres executable in `directory`, or 0 if there is none. */
 static int version_of_programs(const char *directory)
 {
         char path[DATA_PATH + 16], said[256];
@@ -125,7 +126,8 @@ static int version_of_programs(const char *directory)
         return number == NULL ? 0 : atoi(number);
 }
 
-/* The directory that really contains the server of `directory`. /usr/local/bin often has links to only some of the programs. */
+/* Finds the directory that really contains the postgres executable of `directory`. /usr/local/bin often has
+ * links to only some of the programs. */
 static bool server_directory(const char *directory, char ret_path[static PATH_MAX])
 {
         char server[DATA_PATH];
@@ -137,8 +139,9 @@ static bool server_directory(const char *directory, char ret_path[static PATH_MA
         return true;
 }
 
-/* Finds the programs of `version`, or with 0 the newest. A package's directory has the version in its name, so a server that is slow
- * to report its version does not make haven choose other programs. */
+/* Finds the programs of `version`, or the newest ones if it is 0. The version of a package is taken from its
+ * directory name, so that a server that is slow to report its version does not make haven choose other
+ * programs. */
 static void find_programs(struct pg_place *p, int version)
 {
         static const char *const single[] = {"/usr/bin", "/usr/local/pgsql/bin", "/usr/local/bin"};
@@ -165,7 +168,7 @@ static void find_programs(struct pg_place *p, int version)
         }
 }
 
-/* The log that people know, if there is one. */
+/* Uses Debian's usual log file if possible, and otherwise a file next to the state file. */
 static void find_log(const struct data *d, struct pg_place *p, int version, const char *name)
 {
         char memory[DATA_PATH];
@@ -246,7 +249,8 @@ bool pg_programs_fit(struct data *d)
         return false;
 }
 
-/* "Database system identifier:           7642011472967116994"; NULL: no such line. */
+/* Returns the value of a line such as "Database system identifier: 7642011472967116994", or NULL if there is
+ * no such line. */
 static const char *line_of(const char *text, const char *name)
 {
         const char *at = strstr(text, name);
@@ -311,7 +315,8 @@ bool pg_is_fresh(const struct data *d)
         return c->known && !c->in_production && c->next_oid < FIRST_USER_OBJECT;
 }
 
-/* Whether that process is a server on our directory: a number may have gone to somebody else. */
+/* Returns true if the process is a PostgreSQL process in the data directory. The process ID may have been
+ * reused. */
 static bool is_server(pid_t pid, const char *data)
 {
         char path[64], there[PATH_MAX], name[32] = "";
@@ -347,7 +352,8 @@ static void watch(struct data *d, pid_t pid)
         d->gone = pid == 0 ? -1 : (int)syscall(SYS_pidfd_open, pid, 0);
 }
 
-/* postmaster.pid: process, directory, start, port, directory of the socket, ... */
+/* The first lines of postmaster.pid are the process ID, data directory, start time, port and socket
+ * directory. */
 void pg_running_read(struct data *d)
 {
         struct pg_running *r = &pg_of(d)->running;
@@ -371,7 +377,7 @@ void pg_running_read(struct data *d)
                         watch(d, pid);
         } else if (was.pid != 0 && d->gone != -1 &&
                    poll(&(struct pollfd){.fd = d->gone, .events = POLLIN}, 1, 0) == 0) {
-                *r = was; /* its file is missing or unreadable, but the process has not exited */
+                *r = was; /* The PID file is missing or unreadable, but the process has not exited. */
         } else if (was.pid != 0 || was.leftovers || pid > 0) {
                 r->leftovers = any_server(data);
         }

@@ -1,4 +1,4 @@
-/* postgresql.c - the PostgreSQL engine (pg.h): looks at the server, and follows. */
+/* The PostgreSQL engine of haven-data (pg.h): inspects the server and implements the replica role. */
 #include "data/postgresql/operations.h"
 #include "data/postgresql/pg.h"
 
@@ -21,7 +21,7 @@
 #define COMMIT_MS      1000
 #define JUDGE_MS       500
 #define OTHER_OWNER_MS 5000
-#define SLACK          64 /* a page's header may lie between two ways to say the same position */
+#define SLACK          64 /* Equal WAL positions can differ by the size of a page header. */
 
 void pg_note_write(struct data *d)
 {
@@ -54,7 +54,7 @@ static int begin(struct data *d)
         d->own = pg;
         read_note(d);
         pg_place_find(d);
-        /* a server that runs reads it when it connects, and has another password since the cluster's key was renewed */
+        /* A running server rereads this file when it connects; the password changes with the cluster key. */
         (void)pg_passfile_write(d);
         return 0;
 }
@@ -106,7 +106,7 @@ static bool connect_here(struct data *d)
                 return false;
         }
         pg->conn = pg_connect_local(d, "postgres", pg->why, sizeof(pg->why));
-        if (pg->conn == NULL && strstr(pg->why, "\"postgres\"") != NULL) /* that database was dropped */
+        if (pg->conn == NULL && strstr(pg->why, "\"postgres\"") != NULL) /* That database was dropped. */
                 pg->conn = pg_connect_local(d, "template1", pg->why, sizeof(pg->why));
         return pg->conn != NULL;
 }
@@ -153,7 +153,7 @@ static bool ask_server(struct data *d)
                               .delaying = pg_value(r, 0, 13)[0] == 't',
                               .delay = (uint32_t)pg_number(r, 0, 14),
                               .streams = !PQgetisnull(r, 0, 9)};
-        /* After a start the received position is that of the beginning of a piece of the log. */
+        /* After a start, the received position is the beginning of a WAL segment. */
         s->position = pg_number(r, 0, 6) > s->replayed ? pg_number(r, 0, 6) : s->replayed;
         text_copy(s->started, sizeof(s->started), pg_value(r, 0, 1));
         for (char *c = s->started; *c != '\0'; c++)
@@ -163,12 +163,13 @@ static bool ask_server(struct data *d)
         text_copy(s->names, sizeof(s->names), pg_value(r, 0, 2));
         text_copy(s->conninfo, sizeof(s->conninfo), pg_value(r, 0, 3));
         text_copy(s->from, sizeof(s->from), pg_value(r, 0, 9));
-        s->silent_ms = pg_value(r, 0, 10)[0] == '-' ? 0 : pg_number(r, 0, 10); /* a clock may be set */
+        /* The clock may be set back. */
+        s->silent_ms = pg_value(r, 0, 10)[0] == '-' ? 0 : pg_number(r, 0, 10);
         PQclear(r);
         return true;
 }
 
-/* A position that this data is known to have: of whole records, so that a crash cannot take it away. */
+/* Records a position that the data is known to have. It must end at a complete record, to survive a crash. */
 static void remember_position(struct data *d)
 {
         struct pg *pg = pg_of(d);
@@ -184,7 +185,7 @@ static void remember_position(struct data *d)
         }
 }
 
-/* By our own clock alone: how long ago it was that the owner had no more than what can be read here. */
+/* Measures the lag with the local clock only: the time since this replica had all that the primary had. */
 static void see_lag(struct data *d)
 {
         struct pg *pg = pg_of(d);
@@ -210,8 +211,8 @@ static void see_lag(struct data *d)
         pg->mark_at = heard;
 }
 
-/* A server that nobody has put anything into, though it runs: as a package leaves it. One that follows has ended before, and has
- * written down then whether it ever gave a number to something of a user's, in whatever database. */
+/* Returns true if the running server has no user objects, as after installing the package. For a standby, the
+ * next OID of the last checkpoint also shows whether any database ever had one. */
 static bool is_unused(struct data *d)
 {
         PGresult *r = pg_ask(pg_of(d)->conn, DATA_PATIENCE_MS,
@@ -229,7 +230,7 @@ static bool is_unused(struct data *d)
         return unused;
 }
 
-/* K7, beyond the mark: a backup of yesterday bears the same mark when the set has not changed since. */
+/* Detects restored data by its position (K7). An old backup has a valid marker if the set has not changed. */
 static enum data_copy judge_running(struct data *d)
 {
         struct pg *pg = pg_of(d);
@@ -282,7 +283,7 @@ static void look_down(struct data *d)
 {
         struct pg *pg = pg_of(d);
 
-        if (d->server.pid == 0) /* the next server may get the same process ID */
+        if (d->server.pid == 0) /* The next server may get the same process ID. */
                 pg->stopping = 0;
         if (pg->seen.position != 0)
                 pg->last_position = pg->seen.position;
@@ -296,8 +297,8 @@ static void look_down(struct data *d)
         d->is.position = pg->last_position;
 }
 
-/* Indexes come from the owner as they are, and the C library here may sort otherwise, as after the one machine's upgrade:
- * then rows are not found that are there. From 15 on the server knows by which version they were made. */
+/* Warns if the C library sorts differently from the one that built the indexes, as after upgrading one node.
+ * Index lookups can then miss rows. PostgreSQL records the collation version from 15 on. */
 static void see_sorting(struct data *d)
 {
         static const char sql[] =
@@ -362,7 +363,7 @@ static void look_at_end(struct data *d)
         pg_of(d)->seen.up = false;
 }
 
-/* The previous haven-data left this server running as the primary. */
+/* Returns true if the previous haven-data process left this server running as the primary. */
 static bool is_adopted_primary(const struct data *d)
 {
         return d->want.goal == DATA_LEAD && epoch_equal(d->want.epoch, d->memory.led) && !d->memory.left &&
@@ -380,12 +381,12 @@ static void look_at_server(struct data *d)
                 return;
         }
         pg->control.known = false;
-        if (pg->stopping == pg->running.pid) { /* asked, it would have one more to turn away */
+        if (pg->stopping == pg->running.pid) { /* The server is shutting down and would reject a query. */
                 look_at_end(d);
                 return;
         }
         if (!ask_server(d)) {
-                /* It starts, or is slow: what it was, it is. */
+                /* The server is starting or slow, so it keeps its previous state. */
                 bool was =
                         d->was.role == DATA_ROLE_LEADER || (d->was.role == DATA_ROLE_FOLLOWER && pg->seen.up);
 
@@ -416,8 +417,8 @@ static void look_at_server(struct data *d)
                 keep_house(d);
 }
 
-/* Data that this node did not get from haven's own replication may exist nowhere else. This must be recorded before the
- * memory declares the data unproven, which a new copy or a rewind does too. */
+/* Marks data that did not come from haven's replication, because it may exist nowhere else. This must happen
+ * before the state file declares the data unproven, which a new copy or a rewind does too. */
 static void mark_if_found(struct data *d)
 {
         enum data_copy copy = d->is.data;
@@ -446,7 +447,7 @@ bool pg_may_replicate(const struct data *d)
                !pg_history_blocks_connection(d);
 }
 
-/* Decides how data that cannot replicate as it is gets back into the owner's history, and whether it is kept. */
+/* Chooses between a rewind and a new copy, and decides whether the old data is kept. */
 static void plan_repair(struct data *d, bool can_rewind)
 {
         struct pg *pg = pg_of(d);
@@ -457,7 +458,7 @@ static void plan_repair(struct data *d, bool can_rewind)
         pg->needs_clone = !pg->diverged;
 }
 
-/* Why a follower gets nothing, asked now and then. */
+/* Periodically compares a replica that is not streaming with the primary, and acts on the result. */
 static enum data_step find_out(struct data *d)
 {
         struct pg *pg = pg_of(d);
@@ -479,13 +480,14 @@ static enum data_step find_out(struct data *d)
                         pg_history_accept(d);
                 }
                 data_text(d, "connecting to the primary %s", owner);
-                pg_do(pg->conn, DATA_PATIENCE_MS, "select pg_reload_conf()"); /* it tries again at once */
+                /* Makes the server retry now. */
+                pg_do(pg->conn, DATA_PATIENCE_MS, "select pg_reload_conf()");
                 return DATA_AGAIN;
         case PG_HAS_DIVERGED:
         case PG_SAME_NUMBER:
         case PG_LOG_IS_GONE: plan_repair(d, verdict == PG_HAS_DIVERGED); return DATA_AGAIN;
         case PG_IS_ANOTHER:
-                if (is_unused(d)) { /* a new release's package has made it */
+                if (is_unused(d)) { /* The package of a new release created this database. */
                         pg->needs_clone = true;
                         return DATA_AGAIN;
                 }
@@ -498,7 +500,7 @@ static enum data_step find_out(struct data *d)
         }
 }
 
-/* Its settings for this owner; "" for nobody. False: they have just been changed. */
+/* Configures the primary as the replication source, or none. Returns true if that is already in effect. */
 static bool set_owner(struct data *d, bool nobody)
 {
         struct pg *pg = pg_of(d);
@@ -541,15 +543,16 @@ static enum data_step follow_running(struct data *d, bool nobody)
         if (!pg->seen.streams || pg_history_is_due(d))
                 return find_out(d);
         if (d->want.mark &&
-            d->is.data == DATA_COPY_MARKED) /* a synchronous replica has what the primary has */
+            d->is.data == DATA_COPY_MARKED) /* A synchronous replica has the same data as the primary. */
                 pg_unmark(d, PG_MARK_UNIQUE);
         text_format(text, sizeof(text), "replicating from %s", d->settings.node[d->want.owner].name);
         pg_status(d, text);
         return DATA_DONE;
 }
 
-/* The server lets people read only when its data is whole, with all that the owner had when it had gone back;
- * and the owner has waited for this node since, or the core knows of a set without it. */
+/* Restores the marker after a rewind. The server accepts connections only once it has all that the primary
+ * had at the rewind. Since then, the primary has waited for this node, or haven-core knows of a set without
+ * it. */
 static void count_again(struct data *d)
 {
         struct pg *pg = pg_of(d);
@@ -559,8 +562,8 @@ static void count_again(struct data *d)
                 pg->was_marked = false;
 }
 
-/* One that is to be replaced serves on, but asks for nothing: it would take its place in the owner's log back to
- * where it is itself, which is gone, and the copy needs that place. */
+/* Stops replication on a server whose data will be replaced; returns true once it has stopped. The server
+ * would otherwise move its slot back to WAL that is gone, and the copy needs that slot. */
 static bool rests(struct data *d)
 {
         const struct pg *pg = pg_of(d);
@@ -569,7 +572,7 @@ static bool rests(struct data *d)
                !pg_set(d, "primary_conninfo", "");
 }
 
-/* DONE: the data may be started. */
+/* Rewinds or copies the data if necessary. Returns DATA_DONE when the server may be started. */
 static enum data_step mend(struct data *d, bool nobody)
 {
         struct pg *pg = pg_of(d);
@@ -589,8 +592,9 @@ static enum data_step mend(struct data *d, bool nobody)
         return pg_rewind(d) == DATA_FAILED ? DATA_FAILED : DATA_AGAIN;
 }
 
-/* If the source of a rewind fails before another replica has received its latest WAL, the rewound directory can refer to a
- * checkpoint that the next primary's history lacks. Its server never starts again, so only a new copy helps. The directory is kept. */
+/* Requests a new copy if rewound data cannot start, and keeps the old directory. If the source of a rewind
+ * fails before another replica has its latest WAL, the rewound data can refer to a checkpoint that the next
+ * primary's history lacks. */
 static bool replaces_rewound_data(struct data *d)
 {
         struct pg *pg = pg_of(d);
@@ -616,11 +620,11 @@ static enum data_step follow(struct data *d)
         }
         bool copies = d->empty && !nobody;
 
-        /* What was found out about one owner is not true of the next. */
+        /* The findings about one primary do not apply to the next. */
         if (!nobody && pg->worthless && pg->judged_by != d->want.owner && !pg->replacing && !pg->swapping)
                 pg->worthless = pg->diverged = pg->needs_clone = false;
 
-        /* One that needs the log of an owner to start at all: of this one now. */
+        /* A server that needs the primary's WAL to start must be restarted when the primary changes. */
         if (!pg->seen.up && pg->start_began != 0 && !nobody && pg->start_owner != d->want.owner &&
             data_now_ms() > pg->start_began + OTHER_OWNER_MS)
                 pg->restart = true;
@@ -631,7 +635,7 @@ static enum data_step follow(struct data *d)
                         "the server was started outside haven and is read-only; haven restarts it when maintenance mode ends");
                 return DATA_DONE;
         }
-        /* One that is to be replaced serves until then. */
+        /* A server whose empty database is about to be replaced keeps running until then. */
         if (pg->seen.up && (!pg->seen.recovery || !pg->seen.ours) && !copies)
                 pg->restart = true;
         if (pg->restart) {

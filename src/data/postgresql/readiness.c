@@ -1,4 +1,5 @@
-/* readiness.c - finds out, while all is well, what would go wrong at the next restart or promotion of the server. */
+/* Detects during normal operation what would fail at the next restart or promotion of the PostgreSQL
+ * server. */
 #include "data/postgresql/settings.h"
 
 #include "base/text.h"
@@ -65,7 +66,8 @@ static void check_files(struct data *d)
                 pg_warn_clear(d, PG_WARN_CONFIG);
 }
 
-/* With SO_REUSEADDR, only a listening socket makes bind() fail. */
+/* Returns true if a socket listens on the address. With SO_REUSEADDR, only a listening socket makes bind()
+ * fail. */
 static bool is_listening(const struct data *d, const struct ip *ip)
 {
         struct sockaddr_storage address;
@@ -93,7 +95,8 @@ static bool find_deaf_address(const struct data *d, char to[static IP_TEXT])
                ip_format(&ip, to) != NULL;
 }
 
-/* Connects to this server as a replica would after a promotion. Errors that are not about TLS have other reports. */
+/* Connects to this server as a replica would after a promotion. Errors that do not concern TLS are reported
+ * elsewhere. */
 static void probe_tls(struct data *d)
 {
         struct pg_readiness *state = &pg_of(d)->readiness;
@@ -137,7 +140,8 @@ static void check_promotion(struct data *d)
                 pg_warn_clear(d, PG_WARN_PROMOTION);
 }
 
-/* PostgreSQL also reports an error for as long as the command line overrides a parameter. */
+/* Returns false if the command line already sets the parameter to haven's value. PostgreSQL reports an error
+ * in pg_file_settings for as long as the command line overrides a parameter. */
 static bool is_pending(const struct data *d, const char *name)
 {
         const struct pg_override *o = pg_override_find(pg_overrides_make(d, NULL), name);
@@ -147,8 +151,9 @@ static bool is_pending(const struct data *d, const char *name)
                strcmp(running, o->value) != 0;
 }
 
-/* The files are valid, so an error in pg_file_settings means that a parameter cannot change without a restart. Unlike
- * pending_restart, this also covers changes that were saved but not reloaded. */
+/* Warns about settings that need a restart. The files are valid, so an error in pg_file_settings means that a
+ * parameter cannot change without a restart. Unlike pending_restart, this also covers changes that were saved
+ * but not reloaded. */
 static void check_restart(struct data *d)
 {
         static const char sql[] =
@@ -181,7 +186,8 @@ static void check_restart(struct data *d)
                                 : "a restart is required");
 }
 
-/* A replica is restarted only while it has a primary: otherwise it might be needed at any moment. */
+/* Restarts a replica whose limits or listen addresses are outdated. This is done only while it has a primary,
+ * because otherwise it might have to be promoted at any moment. */
 static void check_replica(struct data *d)
 {
         struct pg *pg = pg_of(d);
@@ -213,7 +219,7 @@ void pg_readiness_look(struct data *d, bool thorough)
                 pg_hba_follow(d);
         if (!pg->seen.recovery)
                 pg_warn_clear(d, PG_WARN_DIFFERENT);
-        if (!thorough || (pg->seen.recovery && d->want.goal == DATA_LEAD)) /* a promotion must not wait */
+        if (!thorough || (pg->seen.recovery && d->want.goal == DATA_LEAD)) /* Do not delay a promotion. */
                 return;
         check_files(d);
         check_promotion(d);

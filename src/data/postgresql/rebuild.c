@@ -1,5 +1,6 @@
-/* rebuild.c - replaces a replica's data on request. clone.c makes the copy beside the old data. If both do not fit, the old tables
- * and WAL are deleted first. The rest of the directory stays, because it has the configuration and the links to other disks. */
+/* Implements `haven database rebuild` for PostgreSQL, which replaces a replica's data. clone.c makes the copy
+ * next to the old data. If both do not fit, the old tables and WAL are deleted first. The rest of the
+ * directory stays, because it has the configuration and the links to other disks. */
 #include "data/postgresql/operations.h"
 #include "data/postgresql/pg.h"
 
@@ -17,8 +18,8 @@
 
 static struct {
         bool accept_loss;
-        bool deleted; /* the deletion has begun */
-        dev_t device; /* for add_size() */
+        bool deleted; /* The deletion has begun. */
+        dev_t device; /* The device for which add_size() sums `bytes`. */
         uint64_t bytes;
 } rebuild;
 
@@ -27,7 +28,8 @@ static const char *primary_name(const struct data *d)
         return d->settings.node[d->want.owner].name;
 }
 
-/* An interrupted rewind or deletion began only after the same proof. */
+/* Returns true if the primary is known to have all of the local data. An interrupted rewind or deletion began
+ * only after the same check. */
 static bool primary_has_everything(const struct data *d)
 {
         const struct pg *pg = pg_of(d);
@@ -62,7 +64,7 @@ bool pg_rebuild_begin(struct data *d, bool accept_loss)
         return true;
 }
 
-/* The tables in all tablespaces, and the WAL segments. The caller frees the list with globfree(). */
+/* Lists the tables in all tablespaces, and the WAL segments. The caller frees the list with globfree(). */
 static void find_bulk(const struct data *d, glob_t *ret_paths)
 {
         char data[2 * DATA_PATH], pattern[2 * DATA_PATH + 64], tablespaces[32];
@@ -133,7 +135,8 @@ static enum data_step start_deletion(struct data *d)
         return r == 0 ? DATA_AGAIN : DATA_FAILED;
 }
 
-/* From here on, the directory is never started, even by a later haven-data. */
+/* Prepares the deletion of the data. Afterwards, the directory is never started, even by a later haven-data
+ * process. */
 static enum data_step give_up_data(struct data *d)
 {
         struct pg *pg = pg_of(d);
@@ -154,7 +157,7 @@ static enum data_step give_up_data(struct data *d)
                 data_text(d, "cannot write the state file %s: %s", d->settings.memory, data_error_text(-r));
                 return DATA_FAILED;
         }
-        (void)pg_signal_write(d); /* so that the remains are not kept as unique data */
+        (void)pg_signal_write(d); /* Keeps the remains from being treated as unique data. */
         pg_unmark(d, PG_MARK_FOREIGN);
         data_event(d, "deleting this replica's data, because the disk has no room for a second copy; %s",
                    proven ? "the primary has all acknowledged writes"
@@ -168,7 +171,8 @@ enum data_step pg_rebuild_prepare(struct data *d)
 
         if (pg->shortage_count == 0 || rebuild.deleted || data_job_runs(d) || d->want.alone)
                 return DATA_DONE;
-        /* The removal shows that the primary works, and that no failover depends on this data. */
+        /* The removal from the synchronous set shows that the primary works, and that no failover depends on
+         * this data. */
         if ((d->want.set >> d->settings.self & 1) != 0) {
                 data_text(d, "waiting until %s no longer counts this replica as synchronous",
                           primary_name(d));

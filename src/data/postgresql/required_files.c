@@ -1,5 +1,5 @@
-/* required_files.c - finds files that the configuration names and that this node lacks. PostgreSQL opens them only when it
- * starts, so its own check of the configuration does not notice. */
+/* Finds files that the PostgreSQL configuration names and that this node lacks. PostgreSQL opens them only
+ * when it starts, so its own check of the configuration does not notice that they are missing. */
 #include "data/postgresql/settings.h"
 
 #include "base/text.h"
@@ -36,7 +36,8 @@ static bool lacks_tls_file(const struct data *d, char to[static DATA_TEXT])
         return false;
 }
 
-/* "": unknown, because some distributions ship pg_config in a separate package. */
+/* Returns PostgreSQL's library directory, or "" if it is unknown. Some distributions ship pg_config in a
+ * separate package. */
 static const char *library_directory(const struct data *d)
 {
         static char asked[PG_PATH], directory[DATA_PATH];

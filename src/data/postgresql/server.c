@@ -1,4 +1,4 @@
-/* server.c - starts and ends a PostgreSQL server, and says why it did not start. */
+/* Starts and stops the local PostgreSQL server on behalf of haven-data, and explains a failed start. */
 #include "data/postgresql/settings.h"
 
 #include "agent/run.h"
@@ -22,11 +22,11 @@
 #include <time.h>
 #include <unistd.h>
 
-#define START_MS   300000 /* unless it says that it recovers */
+#define START_MS   300000 /* After this time, the status reports a slow start. */
 #define STOP_MS    60000
 #define HURRY_MS   5000
 #define FLUSH_MS   10000
-#define SENDERS_MS 2000 /* for clients outside the cluster to confirm the last WAL */
+#define SENDERS_MS 2000 /* Time for replication clients outside the cluster to confirm the last WAL. */
 #define LOCK_AGE_S 2
 #define LOG_MAX    (64 * 1024 * 1024)
 #define LOG_READ   16384
@@ -39,8 +39,8 @@ static off_t size_of(const char *path)
         return stat(path, &st) == 0 ? st.st_size : 0;
 }
 
-/* What it has written since its start: the line that says why. In whatever language, the severity is the
- * first word in capitals, and FATAL comes before the line that it is shut down. */
+/* Finds the reason for a failed start in the log output since that start. Uses the last FATAL or PANIC
+ * message, or else the first line with "postgres: ". */
 static void read_why(const struct data *d, char *to, size_t size)
 {
         const struct pg *pg = pg_of(d);
@@ -59,7 +59,7 @@ static void read_why(const struct data *d, char *to, size_t size)
                 const char *said = fatal != NULL ? fatal + 8 : panic != NULL ? panic + 8 : NULL;
 
                 if (said != NULL && strstr(pg->why, said) != NULL)
-                        continue; /* that was for us, who asked too early */
+                        continue; /* This only rejected a premature connection from haven-data. */
                 if (said != NULL)
                         text_copy(to, size, said);
                 else if (to[0] == '\0' && strstr(line, "postgres: ") != NULL)
@@ -68,7 +68,8 @@ static void read_why(const struct data *d, char *to, size_t size)
         text_clean(to);
 }
 
-/* The server starts where it gets one of two families, and nobody would reach it by the other. */
+/* Returns true if the port is in use for IPv4 or IPv6. The server would start if only one of them were free,
+ * but be unreachable over the other. */
 static bool port_is_taken(uint16_t port)
 {
         struct sockaddr_in any4 = {.sin_family = AF_INET, .sin_port = htons(port)};
@@ -92,7 +93,8 @@ static bool port_is_taken(uint16_t port)
         return taken;
 }
 
-/* A server that is starting right now has an empty lock file too, but only for a moment. */
+/* Removes an empty lock file unless it is new. A starting server has an empty lock file too, but only for a
+ * moment. */
 static bool remove_if_empty(struct data *d, const char *lock)
 {
         struct stat st;
@@ -104,7 +106,8 @@ static bool remove_if_empty(struct data *d, const char *lock)
         return true;
 }
 
-/* A power failure can leave a lock file empty, and PostgreSQL then refuses to start until it is removed. */
+/* Returns true if it has removed any empty lock file. A power failure can leave one behind, and PostgreSQL
+ * then refuses to start. */
 static bool remove_empty_locks(struct data *d)
 {
         char path[PG_PATH], directories[2048], directory[DATA_PATH];
@@ -137,7 +140,7 @@ static enum data_step failed_start(struct data *d)
         return DATA_FAILED;
 }
 
-/* One that grows for ever is put aside once. */
+/* Rotates a large log file, keeping one old file. Files in /var/log are left to the system. */
 static void turn_log(const struct pg *pg)
 {
         char old[sizeof(pg->place.log) + 4];
@@ -148,7 +151,8 @@ static void turn_log(const struct pg *pg)
         (void)rename(pg->place.log, old);
 }
 
-/* A start as a standby destroys some things that only a primary has, and hides that the server was one. */
+/* Prepares the data directory for a start as a standby. Such a start destroys some data that only a primary
+ * has, and hides that the server was a primary. */
 static bool prepare_files(struct data *d, bool *ret_spooled)
 {
         char path[PG_PATH];
@@ -194,8 +198,9 @@ static bool read_settings(struct data *d)
         return false;
 }
 
-/* A standby cannot start from WAL that was written with wal_level = minimal. A server that was a primary outside haven and
- * was shut down cleanly records the higher level in single-user mode, where no client can connect. */
+/* Makes it possible to start data that was last used with wal_level = minimal, from which a standby cannot
+ * start. If the server was a primary outside haven and was shut down cleanly, a run in single-user mode,
+ * where no client can connect, records the higher level. */
 static bool raise_wal_level(struct data *d)
 {
         const struct pg *pg = pg_of(d);
@@ -228,7 +233,8 @@ static bool raise_wal_level(struct data *d)
         return !pg->control.wal_minimal;
 }
 
-/* The postmaster is protected from the OOM killer. With PG_OOM_ADJUST_FILE, its children give up that protection. */
+/* Starts the postmaster with protection from the OOM killer. PG_OOM_ADJUST_FILE makes its children give up
+ * that protection. */
 static int run_postmaster(struct data *d, char *const argv[])
 {
         const char *addresses = pg_conf_value(&pg_of(d)->files.conf, "listen_addresses", "");
@@ -248,7 +254,8 @@ static int run_postmaster(struct data *d, char *const argv[])
         return r;
 }
 
-/* `control` is NULL for a start as a primary. With `spooled`, the server must not recycle WAL segments. */
+/* Starts the server with haven's overrides. `control` is NULL for a start as a primary. With `spooled`, the
+ * server must not recycle WAL segments. */
 static enum data_step launch(struct data *d, const struct pg_control *control, bool spooled)
 {
         static char options[PG_OVERRIDES_MAX][sizeof(((struct pg_override *)NULL)->value) + 64];
@@ -279,9 +286,9 @@ static enum data_step launch(struct data *d, const struct pg_control *control, b
                 return DATA_FAILED;
         }
         pg->start_began = data_now_ms();
-        pg->defined = true; /* from its start */
+        pg->defined = true; /* The list of synchronous replicas is set from the start. */
         pg->defined_for[0] = '\0';
-        pg->house_due = 0; /* the warnings describe the previous server */
+        pg->house_due = 0; /* The warnings describe the previous server process. */
         if (pg->starts_failed == 0)
                 data_text(d, "starting the server");
         return DATA_AGAIN;
@@ -361,7 +368,8 @@ enum data_step pg_start(struct data *d)
         return DATA_AGAIN;
 }
 
-/* Clients are served while the server writes out its pages: else they would wait for that in its end. */
+/* Runs a checkpoint before a shutdown, and returns true while it is in progress. Clients are still served
+ * during this checkpoint, which shortens the one in the shutdown. */
 static bool writes_pages(struct data *d)
 {
         struct pg *pg = pg_of(d);
@@ -376,8 +384,8 @@ static bool writes_pages(struct data *d)
         return pg->side != NULL && data_now_ms() < pg->flush_began + FLUSH_MS;
 }
 
-/* Where it is written down that it has ended in good order, nobody is served any more; what is left of it turns away
- * clients. Its last word has gone to the followers when no sender is left. */
+/* Once pg_control shows a clean shutdown, the remaining processes only reject clients. The final WAL has
+ * reached the replicas when no WAL sender is left. */
 bool pg_has_ended(const struct data *d)
 {
         char path[64], children[4096] = "", title[8192], *at = children, *child;
@@ -399,7 +407,8 @@ bool pg_has_ended(const struct data *d)
         return true;
 }
 
-/* Others wait for it: the next look comes as soon as there is something to see. */
+/* Waits briefly for the shutdown, so that the next look can report it at once to the nodes that are waiting
+ * for it. */
 static void await_end(const struct data *d)
 {
         uint64_t until = data_now_ms() + DATA_PATIENCE_MS / 2;
@@ -408,8 +417,9 @@ static void await_end(const struct data *d)
                 usleep(5000);
 }
 
-/* Fast: everything goes to connected followers. Four fifths of the time are for that: when it is over, the
- * core ends all of it. What does not end is ended harder: then it recovers at its next start. */
+/* Uses a fast shutdown, which sends all WAL to the connected replicas. It gets four fifths of the stop
+ * timeout, because haven-core kills all processes when the timeout expires. After that, an immediate shutdown
+ * and finally SIGKILL are used, which require crash recovery at the next start. */
 enum data_step pg_stop(struct data *d)
 {
         struct pg *pg = pg_of(d);
@@ -418,7 +428,7 @@ enum data_step pg_stop(struct data *d)
         pid_t pid = pg->running.pid != 0 ? pg->running.pid : d->server.pid;
 
         if (pid == 0 && !pg->running.leftovers) {
-                pg->start_began = pg->flush_began = 0; /* its end is no failed start */
+                pg->start_began = pg->flush_began = 0; /* This exit is not a failed start. */
                 return DATA_DONE;
         }
         if (pid == 0 || (pg->stopping != pid && writes_pages(d)))

@@ -1,3 +1,4 @@
+/* Probes the PostgreSQL server for hangs, and terminates the sessions that block replay or a shutdown. */
 #include "data/postgresql/sessions.h"
 
 #include "base/file.h"
@@ -12,7 +13,7 @@
 #include <unistd.h>
 
 #define ENDLESS_MS INT32_MAX
-#define FIRST_MS   2000 /* for the probe's first attempt to connect */
+#define FIRST_MS   2000 /* Timeout of the probe's first connection attempt. */
 #define TITLE_MAX  512
 
 static bool read_title(pid_t pid, char title[static TITLE_MAX])
@@ -42,7 +43,7 @@ static char *list_children(struct data *d)
         return children;
 }
 
-/* 0 at the end of the list. */
+/* Returns the next child in the list and reads its process title. Returns 0 at the end of the list. */
 static pid_t next_child(char **list, char title[static TITLE_MAX])
 {
         for (const char *word; (word = strsep(list, " ")) != NULL;) {
@@ -54,7 +55,8 @@ static pid_t next_child(char **list, char title[static TITLE_MAX])
         return 0;
 }
 
-/* A lock on a system catalog, which VACUUM FULL or REINDEX takes, blocks new sessions before any timeout applies. */
+/* Returns true if a new session is waiting for a lock. A lock on a system catalog, which VACUUM FULL or
+ * REINDEX takes, blocks new sessions before any timeout applies. */
 static bool are_new_sessions_locked_out(struct data *d)
 {
         char title[TITLE_MAX], *children = list_children(d);
@@ -66,8 +68,9 @@ static bool are_new_sessions_locked_out(struct data *d)
         return false;
 }
 
-/* A wait for another session is not a hang. The statement timeout turns such a wait into an error, which is an answer.
- * The search path is set because the probe runs as a superuser, and the owner of the database can change the default. */
+/* Waiting for another session is not a hang. The statement timeout turns such a wait into an error, which
+ * counts as a response. The search path is set because the probe runs as a superuser, and the owner of the
+ * database can change the default. */
 bool pg_probe(struct data *d)
 {
         const struct pg *pg = pg_of(d);
@@ -84,7 +87,7 @@ bool pg_probe(struct data *d)
         pg_interrupt_by(-1);
         text_format(port, sizeof(port), "%u", pg->running.port);
         if (are_new_sessions_locked_out(
-                    d)) /* each attempt would occupy a connection slot until the lock is released */
+                    d)) /* Each attempt would occupy a connection slot until the lock is released. */
                 return true;
         PGconn *conn = pg_connect(options, FIRST_MS, why, sizeof(why));
         if (conn == NULL && data_now_ms() >= began + FIRST_MS) {
@@ -99,8 +102,9 @@ bool pg_probe(struct data *d)
         return true;
 }
 
-/* Replay waits for conflicting queries for up to max_standby_streaming_delay, even after a request for promotion. The
- * server names the holders of a lock. In other conflicts, any session with a snapshot may be the cause. */
+/* Replay waits for conflicting queries for up to max_standby_streaming_delay, even after a promotion request.
+ * For a lock conflict, the server shows which sessions hold the lock. In other conflicts, any session with a
+ * snapshot may be the cause. */
 unsigned pg_unblock(struct data *d)
 {
         static const char sql[] =
@@ -121,8 +125,8 @@ unsigned pg_unblock(struct data *d)
         return ended;
 }
 
-/* The server accepts no connections by now, so the senders are found by their titles: "postgres: 15/main: walsender
- * USER DATABASE HOST(PORT) ...". */
+/* The server no longer accepts connections, so the senders are found by their process titles: "postgres:
+ * 15/main: walsender USER DATABASE HOST(PORT) ...". */
 void pg_end_foreign_senders(struct data *d)
 {
         char title[TITLE_MAX], *children = list_children(d);

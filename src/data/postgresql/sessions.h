@@ -1,10 +1,12 @@
-/* sessions.h - the probe of a PostgreSQL server, and the sessions that delay its promotion or shutdown. */
+/* The hang probe for a PostgreSQL server, and the handling of sessions that delay its promotion or
+ * shutdown. */
 #pragma once
 
 #include "data/engine.h"
 
-/* As in struct data_engine. */
+/* Implement probe() and unblock() of struct data_engine. */
 bool pg_probe(struct data *d);
 unsigned pg_unblock(struct data *d);
-/* During a shutdown: ends the WAL senders of clients outside the cluster, for which the server would wait. */
+/* Terminates the WAL senders of clients outside the cluster, which a shutdown would wait for. Called during a
+ * shutdown. */
 void pg_end_foreign_senders(struct data *d);

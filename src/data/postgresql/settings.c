@@ -1,4 +1,5 @@
-/* settings.c - writes haven's configuration files, and changes parameters of the running server (settings.h). */
+/* Writes haven's PostgreSQL configuration files, and changes parameters of the running server
+ * (settings.h). */
 #include "data/postgresql/settings.h"
 
 #include "agent/run.h"
@@ -32,7 +33,7 @@ static FILE *text_begin(struct text *t)
         return t->to;
 }
 
-/* As pg_conf_store(); data_text() describes an error. */
+/* Writes and frees the text. Returns the result of pg_conf_store(), and sets the status text on failure. */
 static int text_store(struct data *d, struct text *t, const char *path)
 {
         int r = fclose(t->to) == 0 ? pg_conf_store(path, t->bytes) : -ENOMEM;
@@ -43,7 +44,8 @@ static int text_store(struct data *d, struct text *t, const char *path)
         return r;
 }
 
-/* PostgreSQL names the parameter that has an invalid value, but not its line. */
+/* Extracts the error from the output of the validation. The line number is added, because PostgreSQL names
+ * only the parameter that has an invalid value. */
 static void describe_error(struct pg_files *f, char *output)
 {
         char name[128], *line;
@@ -164,7 +166,8 @@ bool pg_uses_main_file(const struct data *d)
         return pg_option_read(d, "config_file", file, sizeof(file)) && strstr(file, "/" PG_MAIN_FILE) != NULL;
 }
 
-/* The last valid contents of the user's files. They are kept outside the data, which is copied to other nodes. */
+/* Returns the path of the last valid copy of the user's settings. The copy is outside the data directory,
+ * which is copied to other nodes. */
 static char *last_valid_path(const struct data *d, char to[static PG_PATH])
 {
         const char *memory = d->settings.memory;
@@ -185,7 +188,7 @@ static void save_last_valid(const struct data *d)
                         pg_conf_print(to, conf->entry[i].name, conf->entry[i].value);
         last_valid_path(d, path);
         if (fclose(to) != 0 || pg_conf_store(path, t.bytes) < 0)
-                (void)unlink(path); /* older settings must not come back */
+                (void)unlink(path); /* Older settings must not come back. */
         free(t.bytes);
 }
 
@@ -256,7 +259,7 @@ void pg_hba_follow(struct data *d)
 {
         struct pg_files *f = &pg_of(d)->files;
 
-        /* Broken files might have lost the line that names the user's pg_hba.conf. */
+        /* Invalid files might have lost the line that names the user's pg_hba.conf. */
         if (f->validated && !f->blocks_reload && !f->conf.incomplete) {
                 f->hba_error = pg_hba_write(d);
                 f->reload_due |= f->hba_error > 0;
@@ -297,8 +300,9 @@ static bool is_altered(const struct pg_conf *conf, const char *name)
         return false;
 }
 
-/* PostgreSQL rejects a reload as a whole if a file has a syntax error or an unknown parameter. The server then reads the
- * last valid settings instead, until pg_settings_follow() finds the user's files repaired. */
+/* Sets a parameter in the role file. PostgreSQL rejects a whole reload if any file has a syntax error or an
+ * unknown parameter. In that case, the server is given the last valid settings until pg_settings_follow()
+ * finds the user's files repaired. */
 static bool set_in_role_file(struct data *d, const char *name, const char *value)
 {
         const struct pg_files *f = &pg_of(d)->files;
@@ -353,7 +357,8 @@ bool pg_role_file_write(struct data *d)
         pg_conf_print(to, "primary_slot_name", slot);
         if (pg_delay_value(d, delay) != NULL)
                 pg_conf_print(to, PG_DELAY, delay);
-        pg_conf_print(to, "wal_init_zero", "off"); /* commits wait for the first segment of a new timeline */
+        /* Commits would wait while the first segment of a new timeline is zeroed. */
+        pg_conf_print(to, "wal_init_zero", "off");
         return text_store(d, &t, pg_path(d, PG_ROLE_FILE, path)) >= 0;
 }
 
@@ -398,7 +403,8 @@ static void report_legacy(struct data *d, const char *name)
                            e->name, e->value, e->file, e->name);
 }
 
-/* Defaults that haven changes on every server are not worth an event. */
+/* Logs an event when the set of overridden user settings changes. Defaults that haven changes on every server
+ * are omitted. */
 static void report_overrides(struct data *d)
 {
         struct pg_files *f = &pg_of(d)->files;
@@ -435,7 +441,7 @@ bool pg_signal_write(const struct data *d)
         return r == 0;
 }
 
-/* HOST:PORT:DATABASE:USER:PASSWORD; a colon or backslash in a field is quoted. */
+/* The format is HOST:PORT:DATABASE:USER:PASSWORD; a colon or backslash in a field is escaped. */
 bool pg_passfile_write(struct data *d)
 {
         char text[2 * DATA_SECRET + 64], had[sizeof(text)];

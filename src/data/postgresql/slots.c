@@ -1,4 +1,5 @@
-/* slots.c - see pg.h. */
+/* Maintains the physical replication slots that each PostgreSQL server has for the other nodes of the
+ * group. */
 #include "data/postgresql/pg.h"
 
 #include "base/text.h"
@@ -20,7 +21,7 @@ void pg_slot_name(const struct data *d, uint8_t node, char *to, size_t size)
                         continue;
                 changed = true;
         }
-        if (changed) /* two names may have become one */
+        if (changed) /* Two node names could otherwise map to the same slot name. */
                 text_format(to + n, size - n, "_%08x", (unsigned int)text_id(name));
 }
 
@@ -40,7 +41,7 @@ void pg_slot_drop(PGconn *conn, const char *name)
         PQclear(pg_ask(conn, DATA_PATIENCE_MS, "select pg_drop_replication_slot($1)", 1, &name, NULL));
 }
 
-/* The node of a slot; DATA_NOBODY: of none in this group. */
+/* Returns the other node that a slot belongs to, or DATA_NOBODY if there is none in this group. */
 static uint8_t node_of(const struct data *d, const char *slot)
 {
         char name[64];
@@ -55,8 +56,10 @@ static uint8_t node_of(const struct data *d, const char *slot)
         return DATA_NOBODY;
 }
 
-/* From 17 on followers can keep the places of logical subscribers, but not where one lies from when this server led. The
- * owner has it, and it is made anew from there; where that is not wanted here, the old one is better than none. */
+/* Drops the failover slots that remain from this server's time as the primary. From version 17 on, a standby
+ * can synchronize the slots of logical subscribers, but not while a local slot has the same name. A slot is
+ * dropped only if the primary has it and sync_replication_slots is on; otherwise the old slot is better than
+ * none. */
 static void drop_former(struct data *d)
 {
         static const char sql[] =

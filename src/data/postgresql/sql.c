@@ -1,4 +1,4 @@
-/* sql.c - libpq with an end to every wait. */
+/* Wrappers for libpq that put a time limit on every wait. */
 #include "data/postgresql/pg.h"
 
 #include "base/text.h"
@@ -17,7 +17,8 @@ void pg_interrupt_by(int fd)
         interrupt = fd;
 }
 
-/* False: the time is over, or there is something more urgent. */
+/* Waits for the socket. Returns false after the deadline, or if the descriptor of pg_interrupt_by() is
+ * readable. */
 static bool wait_for(const PGconn *conn, short events, uint64_t until)
 {
         struct pollfd p[] = {{.fd = PQsocket(conn), .events = events}, {.fd = interrupt, .events = POLLIN}};
@@ -35,7 +36,7 @@ void pg_reason(const PGconn *conn, char *to, size_t size)
         const char *text = conn == NULL ? "out of memory" : PQerrorMessage(conn);
         const char *cause = strstr(text, " failed: ");
         const char *start = cause == NULL ? text : cause + strlen(" failed: ");
-        const char *colon = strstr(start, ":  "); /* "FATAL:  ", in whatever language */
+        const char *colon = strstr(start, ":  "); /* The severity, such as "FATAL:", in any language. */
 
         if (colon != NULL && colon - start < 16)
                 start = colon + 3;
@@ -77,8 +78,8 @@ PGconn *pg_connect(const struct pg_option *options, uint32_t ms, char *why, size
         return conn;
 }
 
-/* The last result of the statement; a connection that does not answer in time is of no more use, and its
- * caller finds that out by PQstatus() or the next call. */
+/* After a timeout, the statement is still in progress and the connection is unusable. The caller notices this
+ * through PQtransactionStatus() or the failure of the next call. */
 PGresult *pg_ask(PGconn *conn, uint32_t ms, const char *sql, int n, const char *const *values, char state[6])
 {
         uint64_t until = data_now_ms() + ms;

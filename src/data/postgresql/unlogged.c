@@ -1,15 +1,16 @@
-/* unlogged.c - keeps the contents of UNLOGGED tables across a clean restart of the primary.
+/* Preserves the contents of UNLOGGED tables across a clean restart of the PostgreSQL primary.
  *
- * haven starts every server as a standby. PostgreSQL then deletes the files of all relations that have an init fork,
- * and recreates them empty at the promotion. Therefore:
+ * haven starts every server as a standby. PostgreSQL then deletes the files of all relations that have an
+ * init fork, and recreates them empty at the promotion. haven-data prevents this in three steps:
  *
- * 1. Before a cleanly stopped primary is started, those files get hard links in a stash in their directory. MARKER
- *    records the shutdown checkpoint to which they belong.
- * 2. If the server is promoted without having replayed anything after that checkpoint, the files are linked back, and
- *    the init forks are moved into the stash so that PostgreSQL leaves the relations alone.
- * 3. When recovery has ended, the init forks return and the stash is removed.
+ * 1. Before a cleanly stopped primary is started, those files are hard-linked into a stash in their
+ *    directory. MARKER records the shutdown checkpoint to which they belong.
+ * 2. If the server is promoted without having replayed anything after that checkpoint, the files are
+ *    linked back. The init forks are moved into the stash, so that PostgreSQL leaves the relations alone.
+ * 3. When recovery has ended, the init forks are moved back and the stash is removed.
  *
- * The init forks also return before every start, so a crash empties the tables as it does without haven. */
+ * The init forks are also moved back before every start, so a crash empties the tables as it does without
+ * haven. */
 #include "data/postgresql/pg.h"
 
 #include "base/file.h"
@@ -26,10 +27,11 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define MARKER          "haven.unlogged"
-#define STASH           "pgsql_tmp.haven-unlogged" /* base backups and pg_rewind skip names with this prefix */
-#define CHECKPOINT_MOST 256                        /* bytes of a checkpoint record and a page header */
-#define GIST_PAGE_ID    0xFF81                     /* the last two bytes of each page of a GiST index */
+#define MARKER "haven.unlogged"
+/* Base backups and pg_rewind skip names with this prefix. */
+#define STASH           "pgsql_tmp.haven-unlogged"
+#define CHECKPOINT_MOST 256    /* Maximum size of a checkpoint record plus a page header. */
+#define GIST_PAGE_ID    0xFF81 /* The last two bytes of each page of a GiST index. */
 
 static bool is_init_fork(const char *name)
 {
@@ -49,7 +51,7 @@ static char *join(const char *directory, const char *name, char to[static PG_PAT
         return to;
 }
 
-/* The init fork that belongs to a file such as 16384, 16384.1 or 16384_fsm. */
+/* Returns the path of the init fork that belongs to a file such as 16384, 16384.1 or 16384_fsm. */
 static char *init_fork_of(const char *directory, const char *name, char to[static PG_PATH])
 {
         text_format(to, PG_PATH, "%s/%.*s_init", directory, (int)strspn(name, "0123456789"), name);
@@ -225,7 +227,8 @@ static int remove_file(const char *directory, const char *stash, const char *nam
         return unlink(join(stash, name, path)) == -1 ? -errno : 0;
 }
 
-/* After a promotion that did not take place: the next one fails if a relation's file exists already. */
+/* Removes a file that was restored for a promotion that did not happen. The next promotion would fail if a
+ * relation's file already existed. */
 static int withdraw_file(const char *directory, const char *stash, const char *name)
 {
         char path[PG_PATH];
@@ -260,7 +263,7 @@ static int remove_stash(const char *directory, void *user)
         return r;
 }
 
-/* The checkpoint to which the stash belongs; 0: there is no valid stash. */
+/* Returns the checkpoint to which the stash belongs, or 0 if there is no valid stash. */
 static uint64_t stashed_checkpoint(const struct data *d)
 {
         char path[PG_PATH], text[32] = "";
@@ -276,7 +279,8 @@ static int write_marker(const struct data *d, uint64_t checkpoint)
                             text_format(text, sizeof(text), "%" PRIu64 "\n", checkpoint), 0600);
 }
 
-/* The marker is emptied first, which needs no disk space: half of a stash must never be restored. */
+/* Removes the stash. The marker is emptied first, which needs no disk space, because a partial stash must
+ * never be restored. */
 static int discard(const struct data *d)
 {
         char path[PG_PATH];
@@ -300,11 +304,12 @@ static bool succeeded(struct data *d, int r)
 static int stash_all(const struct data *d, uint64_t checkpoint)
 {
         bool any = false;
-        bool same = stashed_checkpoint(d) == checkpoint; /* the last start failed */
+        bool same = stashed_checkpoint(d) == checkpoint; /* The last start failed. */
         int r = same ? 0 : discard(d);
 
         if (r == 0 && !same)
-                r = pg_each_database(d, remove_stash, NULL); /* of an attempt that ended before the marker */
+                /* Left by an attempt that ended before writing the marker. */
+                r = pg_each_database(d, remove_stash, NULL);
         if (r == 0)
                 r = pg_each_database(d, stash_database, &any);
         return r == 0 && any ? write_marker(d, checkpoint) : r;

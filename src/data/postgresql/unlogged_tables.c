@@ -1,8 +1,8 @@
-/* unlogged_tables.c - looks after the UNLOGGED tables of a running primary: names them in the status, and rebuilds their
+/* Handles the UNLOGGED tables of a running PostgreSQL primary: lists them in the status, and rebuilds their
  * GiST indexes after a restart.
  *
- * The pages of an unlogged GiST index are ordered by a counter that PostgreSQL resets in recovery. An index that was
- * preserved (unlogged.c) would be ahead of that counter, and could return wrong results. */
+ * The pages of an unlogged GiST index are ordered by a counter that PostgreSQL resets in recovery. An index
+ * that was preserved (unlogged.c) would be ahead of that counter, and could return wrong results. */
 #include "data/postgresql/pg.h"
 
 #include "base/text.h"
@@ -11,11 +11,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#define NAMES_MS 60000 /* the names are read at least this often, because renaming a table changes no file */
+#define NAMES_MS 60000 /* Maximum interval for reading the names, because renaming a table changes no file. */
 
 struct survey {
         struct data *d;
-        uint32_t digest; /* of all init forks; 0: there are none */
+        uint32_t digest; /* Digest of all init forks; 0 if there are none. */
         bool with_names;
         struct pg_names names;
 };
@@ -25,7 +25,7 @@ static const char *oid_of(const char *directory)
         return strrchr(directory, '/') + 1;
 }
 
-/* NULL if the database does not accept connections. */
+/* Connects to the database with this OID. Returns NULL if it does not accept connections. */
 static PGconn *connect_by_oid(struct data *d, const char *oid)
 {
         char why[DATA_TEXT];
@@ -37,8 +37,8 @@ static PGconn *connect_by_oid(struct data *d, const char *oid)
         return conn;
 }
 
-/* A database has a directory in each tablespace that it uses. The tables of this directory are those with the given
- * file numbers. */
+/* Adds the names of the tables with the given file numbers. Other tables of the database are skipped, because
+ * a database has one directory in each tablespace that it uses. */
 static void add_names(struct survey *s, const char *directory, const unsigned long *numbers, size_t count)
 {
         static const char sql[] =
@@ -90,10 +90,12 @@ void pg_unlogged_report(struct data *d)
         if (began < u->scan_due || pg_each_database(d, survey_database, &s) != 0)
                 return;
         u->scan_due =
-                began + 100 * (data_now_ms() - began); /* a large catalog costs at most 1% of a processor */
+                /* Limits the scan of a large catalog to 1% of a CPU. */
+                began + 100 * (data_now_ms() - began);
         if (s.digest == u->digest && began < u->names_due)
                 return;
-        /* The transaction that created a table may not have committed yet: ask once more after a change. */
+        /* Query once more after a change, because the transaction that created a table may not have committed
+         * yet. */
         u->names_due = s.digest == u->digest ? began + NAMES_MS : 0;
         u->digest = s.digest;
         s.with_names = true;
@@ -106,7 +108,7 @@ void pg_unlogged_report(struct data *d)
                         pg_names_text(&s.names, text));
 }
 
-/* 1 ends the search. */
+/* Starts REINDEX if the database has a PG_REINDEX_FILE. Returns 1 in that case, which ends the search. */
 static int begin_reindex(const char *directory, void *user)
 {
         static const char sql[] =

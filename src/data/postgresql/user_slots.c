@@ -1,8 +1,9 @@
-/* user_slots.c - the replication slots that haven has not created for its own nodes.
+/* Handles the PostgreSQL replication slots that haven did not create for its own nodes.
  *
- * A replica keeps a copy of each physical slot of the primary and advances it, so that the consumer can continue after a
- * failover. Logical slots cannot be copied by SQL, and are reported. haven drops only its copies. It recognizes them by a
- * file in the slot's directory, which disappears with the slot. */
+ * A replica keeps a copy of each physical slot of the primary and advances it, so that the consumer can
+ * continue after a failover. Logical slots cannot be copied with SQL, so they are only reported. haven drops
+ * only its own copies. It recognizes them by a file in the slot's directory, which disappears with the
+ * slot. */
 #include "data/postgresql/pg.h"
 
 #include "base/text.h"
@@ -10,13 +11,14 @@
 #include <string.h>
 #include <unistd.h>
 
-#define COPY       "haven.copy"    /* follows the primary's slot */
-#define ORIGINAL   "haven.primary" /* the slot existed while this node was the primary */
+#define COPY       "haven.copy"    /* The slot is a copy of the primary's slot. */
+#define ORIGINAL   "haven.primary" /* The slot existed while this node was the primary. */
 #define COMPARE_MS 9000
 
 enum { NAME, PHYSICAL, ACTIVE, POSITION, WAL_STATUS, HOLDS_ROWS, SYNCED };
 
-/* Temporary slots, and those for the initial copy of a subscription's table, end with their session. */
+/* Lists the user's slots. Temporary slots, and those for the initial copy of a subscription's table, are
+ * omitted because they end with their session. */
 static PGresult *list_slots(PGconn *conn)
 {
         static const char sql[] =
@@ -50,7 +52,7 @@ static bool has_status(const PGresult *slots, int row, const char *status)
         return strcmp(pg_value(slots, row, WAL_STATUS), status) == 0;
 }
 
-/* -1: there is no such slot. */
+/* Returns the row of the slot called `name`, or -1 if there is none. */
 static int find(const PGresult *slots, const char *name)
 {
         for (int i = 0; i < PQntuples(slots); i++)
@@ -91,7 +93,8 @@ static bool can_be_copied(const PGresult *there, int row)
         return row != -1 && is(there, row, PHYSICAL) && !has_status(there, row, "lost");
 }
 
-/* A row horizon (xmin) cannot be advanced, and hot_standby_feedback would hold back VACUUM on the primary with it. */
+/* Returns true if advancing the copy is not enough. For example, its xmin cannot be advanced, and through
+ * hot_standby_feedback it would hold back VACUUM on the primary. */
 static bool must_be_recreated(const PGresult *here, int i, const PGresult *there, int k)
 {
         return has_status(here, i, "lost") ||
@@ -134,7 +137,8 @@ static void update_copy(struct data *d, const PGresult *here, int i, const PGres
         }
 }
 
-/* During maintenance no slot is created or dropped. The copies still advance, because they would retain all WAL. */
+/* In maintenance mode, no slot is created or dropped. The copies are still advanced, because they would
+ * otherwise retain all WAL. */
 static void update_copies(struct data *d, const PGresult *here, const PGresult *there)
 {
         for (int i = 0; i < PQntuples(here); i++)
@@ -145,7 +149,8 @@ static void update_copies(struct data *d, const PGresult *here, const PGresult *
                         create_copy(d, there, k);
 }
 
-/* NULL: the slot is not stale. The primary reports the slots of which this node has copies. */
+/* Returns why a slot is stale, or NULL if it is not. Copies are skipped, because the primary reports the
+ * originals. */
 static const char *why_stale(const struct data *d, const PGresult *here, int i, bool compared)
 {
         const char *name = pg_value(here, i, NAME);
@@ -231,7 +236,8 @@ void pg_user_slots_keep(struct data *d)
         for (int i = 0; i < PQntuples(here); i++)
                 if (!pg->seen.recovery)
                         set_mark(d, pg_value(here, i, NAME), ORIGINAL);
-                else if (is(here, i, ACTIVE)) /* its consumer reads from this replica, so it is not a copy */
+                /* The slot's consumer reads from this replica, so it is not a copy. */
+                else if (is(here, i, ACTIVE))
                         set_mark(d, pg_value(here, i, NAME), NULL);
         if (!pg->seen.streams || !pg_has_owner(d)) {
                 report_stale(d, here, false);

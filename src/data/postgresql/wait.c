@@ -1,13 +1,14 @@
-/* wait.c - for whom a PostgreSQL server waits, and what is proven of it.
+/* Sets which replicas a PostgreSQL primary waits for, and verifies that the setting is in effect.
  *
- * Each sender of WAL reads synchronous_standby_names for itself, some time after a reload, and releases
- * commits by what it has read: by how many confirmations it wants. What is in force is therefore not what
- * one's own session shows. It shows in their priorities: each place in a new list differs from that in the
- * list before, so that a sender whose priority is the new one has read the new list.
+ * Each WAL sender reads synchronous_standby_names independently, some time after a reload, and releases
+ * waiting commits according to the list that it has read. The value in haven's own session therefore does not
+ * show what is in effect, but the senders' priorities do. Each replica has a different position in a new list
+ * than in the previous one, so a sender that shows the new priority has read the new list.
  *
- * Whether a commit looks at the list at all depends on a flag that the checkpointer sets when it has read
- * that there is one; it does so before it begins a checkpoint that was asked for. So after the list was
- * empty, a checkpoint that a session of later on has asked for is the proof. */
+ * Commits check the list only if the checkpointer has set a shared flag, which it does after it has read a
+ * nonempty list. The checkpointer reads its configuration before it begins a requested checkpoint. After the
+ * list was empty, a completed checkpoint that a newer session requested therefore proves that the flag is
+ * set. */
 #include "data/postgresql/pg.h"
 
 #include "base/log.h"
@@ -16,7 +17,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define ANSWERS_MS 2500 /* followers report each second */
+#define ANSWERS_MS 2500 /* Replicas send a reply every second. */
 #define SILENT_MS  1600
 #define DUMMY      "\"-\","
 
@@ -32,7 +33,7 @@ static uint8_t node_of(const struct data *d, const char *standby)
                        : DATA_NOBODY;
 }
 
-/* From 1 on; 0: not in it. */
+/* Returns the position of `standby` in the list, counting from 1, or 0 if it is not listed. */
 static int place_in(const char *list, const char *standby)
 {
         size_t n = strlen(standby);
@@ -90,7 +91,7 @@ static bool differs(const struct data *d, uint64_t nodes, const char *list, cons
         return true;
 }
 
-/* K11. */
+/* Returns the list for no synchronous replica. In strict mode, commits must still wait (K11). */
 static const char *empty_list(const struct data *d)
 {
         return d->want.strict ? PG_NOBODY : "";
@@ -99,7 +100,8 @@ static const char *empty_list(const struct data *d)
 void pg_wait_list(const struct data *d, uint64_t nodes, char *to, size_t size)
 {
         const char *before = pg_of(d)->seen.names;
-        int dummies = 0, most = __builtin_popcountll(nodes) + 2; /* each node rules out one number at most */
+        /* Each node rules out at most one number of dummies. */
+        int dummies = 0, most = __builtin_popcountll(nodes) + 2;
 
         text_copy(to, size, empty_list(d));
         if (nodes == 0)
@@ -112,8 +114,8 @@ void pg_wait_list(const struct data *d, uint64_t nodes, char *to, size_t size)
         } while (!differs(d, nodes, to, before));
 }
 
-/* On a connection that began after the reload was seen: the server's first process, which makes connections,
- * has told the checkpointer of it by then. */
+/* The checkpoint uses a connection that is opened after the reload was seen. The postmaster, which accepts
+ * connections, has signaled the checkpointer by then. */
 void pg_checkpoint(struct data *d, bool proves)
 {
         struct pg *pg = pg_of(d);
@@ -157,7 +159,8 @@ static void poll_checkpoint(struct data *d)
         }
 }
 
-/* Whether commits look at the list. */
+/* Updates pg->defined, which shows whether commits check the list, and starts a checkpoint to prove it if
+ * necessary. */
 static void see_defined(struct data *d)
 {
         struct pg *pg = pg_of(d);
@@ -174,7 +177,7 @@ static void see_defined(struct data *d)
                 text_copy(pg->defined_for, sizeof(pg->defined_for), pg->seen.started);
                 pg_note_write(d);
         } else if (!pg->defined && strcmp(pg->defined_for, pg->seen.started) == 0) {
-                pg->defined = true; /* by whoever was here before us */
+                pg->defined = true; /* An earlier haven-data process proved it for this server process. */
         } else if (!pg->defined && pg->side == NULL) {
                 pg_checkpoint(d, true);
         }
@@ -201,7 +204,8 @@ static void see_follower(struct data *d, const PGresult *rows, int row, uint8_t 
                 d->is.complete |= bit;
 }
 
-/* What `nodes` have to have, from now on. False: the server does not say. */
+/* Records the current position as the one that `nodes` must reach to be complete. Returns false if the query
+ * fails. */
 static bool begin_to_wait(struct pg *pg, uint64_t nodes)
 {
         PGresult *now =
@@ -236,11 +240,12 @@ void pg_wait_look(struct data *d)
         for (int i = 0; i < PQntuples(rows); i++) {
                 int place = pg->seen.recovery ? 0 : place_in(pg->seen.names, pg_value(rows, i, 0));
 
-                /* A follower's own sender releases nobody, and reads the list anew when that changes. One
-                 * that has confirmed nothing yet has no priority to show. */
+                /* A WAL sender on a standby has priority 0: it releases no commits, and rereads the list at
+                 * the promotion. A sender whose replica has confirmed nothing yet also shows no priority. */
                 read = read && atoi(pg_value(rows, i, 2)) == place;
         }
-        /* One that the next list no longer names counts no more, whatever this session has read. */
+        /* A node that the next list omits no longer counts, regardless of the list that this session has
+         * read. */
         if (pg->asked_any)
                 listed &= pg->asked;
         if (pg->defined && read && begin_to_wait(pg, listed & ~pg->waits))
@@ -258,12 +263,13 @@ void pg_wait_look(struct data *d)
         PQclear(rows);
         for (uint8_t i = 0; i < DATA_NODES_MAX; i++)
                 if (d->settings.node[i].name[0] != '\0' && i != d->settings.self)
-                        d->is.told |= UINT64_C(1) << i; /* those not seen are away */
+                        /* Nodes without a WAL sender are reported as DATA_AWAY. */
+                        d->is.told |= UINT64_C(1) << i;
         d->is.waits = pg->waits;
 }
 
-/* A server that ends waits until each follower has everything, for as long as its connection seems to stand:
- * not for those that are silent or asynchronous. */
+/* A shutdown waits until each connected replica has received everything, even if the connection is dead. It
+ * must not wait for unresponsive or asynchronous replicas. */
 void pg_wait_give_up(struct data *d)
 {
         static const char sql[] =

@@ -1,4 +1,4 @@
-/* wal.c - reads WAL segment files and timeline histories. */
+/* Reads PostgreSQL's WAL segment files and timeline history files. */
 #include "data/postgresql/pg.h"
 
 #include "base/text.h"
@@ -11,9 +11,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define NAME_LENGTH  24 /* 8 hexadecimal digits of the timeline, 16 of the segment number */
-#define PAGE_ADDRESS 8  /* offset of a page's own WAL position in its header */
-#define PAGE_SIZE_AT 36 /* offset of the page size in the header of a segment's first page */
+#define NAME_LENGTH  24 /* 8 hexadecimal digits for the timeline and 16 for the segment number. */
+#define PAGE_ADDRESS 8  /* Offset of a page's own WAL position in its header. */
+#define PAGE_SIZE_AT 36 /* Offset of the page size in the header of a segment's first page. */
 #define PAGE_MAX     65536
 
 struct timeline_end {
@@ -21,7 +21,8 @@ struct timeline_end {
         uint64_t position;
 };
 
-/* False: the page is unused. A recycled segment still contains the pages of an earlier position. */
+/* Returns true if the page at `offset` holds WAL for `position`. An unused page of a recycled segment still
+ * has an earlier position. */
 static bool page_is_at(int fd, uint64_t offset, uint64_t position)
 {
         uint64_t address;
@@ -72,11 +73,11 @@ static int copy_pages(int in, int out, const struct pg_segment *segment, uint64_
         if (pread(in, &size, sizeof(size), PAGE_SIZE_AT) != sizeof(size) || size == 0 || size > PAGE_MAX)
                 return -EBADMSG;
         for (uint64_t at = 0; at < segment->size; at += size) {
-                /* Tools read the segment size from the first page. */
+                /* Always copy the first page, because tools read the segment size from it. */
                 if (at != 0 &&
                     (segment->start + at + size <= from || !page_is_at(in, at, segment->start + at)))
                         continue;
-                errno = ENOSPC; /* the reason for a short write */
+                errno = ENOSPC; /* The error to report for a short write. */
                 if (pread(in, page, size, (off_t)at) != (ssize_t)size ||
                     pwrite(out, page, size, (off_t)at) != (ssize_t)size)
                         return -errno;

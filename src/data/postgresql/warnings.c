@@ -1,5 +1,5 @@
-/* warnings.c - conditions that endanger data. Each is logged as an event when it appears, and most are part of the
- * status text for as long as they last. */
+/* Keeps the PostgreSQL engine's warnings about conditions that endanger data. Each is logged as an event when
+ * it appears, and most are part of the status text for as long as they last. */
 #include "data/postgresql/pg.h"
 
 #include "base/text.h"
