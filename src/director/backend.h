@@ -1,9 +1,9 @@
-/* backend.h - who has a director's table, and what director.c asks of it: IPVS (ipvs/backend.c) and nftables
- * (nft/backend.c) alike.
+/* The interface between a director and the backend that holds its table: IPVS (ipvs/backend.c) or nftables
+ * (nft/backend.c). Private to src/director.
  *
- * director.c knows the orders, the plan and the time; a back end knows how the table is read and changed. It
- * works in turns, a few milliseconds each, and says with director_end() and director_failed() what has become
- * of its task. For the files of the director only. */
+ * director.c handles the commands, the plan and the timing. A backend knows how to read and change the
+ * kernel's table. It works in steps of a few milliseconds each, and reports the outcome of its task with
+ * director_end() or director_failed(). All functions run in the event loop's thread. */
 #pragma once
 
 #include "base/instant.h"
@@ -12,33 +12,35 @@
 struct director;
 
 struct backend {
-        const char *name; /* "ipvs", "nft" */
+        const char *name; /* "ipvs" or "nft" */
         bool counts_bytes;
-        bool stands; /* can have the table ready on standby */
+        bool stands; /* can preload the table on a standby node */
 
-        /* With the director, whether it will be the one that is used or not; nothing is touched. */
+        /* Initializes the backend's state without touching the kernel. Called for every backend when the
+         * director is created, including the backends that will not be used. */
         void (*init)(struct director *d);
         void (*free)(struct director *d);
-        /* It is the one, and the director may be started some day. */
+        /* Prepares the selected backend on a node where the director might be started later. */
         void (*stand_by)(struct director *d);
-        /* As director_withdraw(). */
+        /* Implements director_withdraw(). */
         void (*withdraw)(struct director *d);
-        /* Goes on with the task of `d`: called again and again until that is over. */
+        /* Performs the next step of `d->task`. Called repeatedly until the task has ended. */
         void (*turn)(struct director *d);
-        /* Active, or on standby with a table, and without a task: follows the farm, and looks after the table
-         * when that is due. */
+        /* Applies the farm's changes to the kernel, and verifies the table when that is due. Called when
+         * there is no task and the director is active or has a table on standby. */
         void (*tend)(struct director *d);
-        /* A turn has no use until this is over, which says director_turn_soon(). */
+        /* Returns true while an asynchronous operation is running. No step is scheduled during that time, so
+         * the backend must call director_turn_soon() when the operation ends. */
         bool (*busy)(const struct director *d);
-        /* When tend() has something to do besides. */
+        /* Returns when tend() must next run for the backend's own purposes, or INSTANT_NEVER. */
         instant (*due)(const struct director *d);
-        /* As director_read(); sees to it that a later answer is no older than a second. */
+        /* Implements director_read(). Schedules a refresh if the result is more than a second old. */
         int (*read)(struct director *d, struct table *ret_table, size_t *ret_foreign, span *ret_age);
 };
 
 extern const struct backend backend_ipvs, backend_nft;
 
-/* Whether the kernel has IPVS, or may have once a module is loaded. */
+/* Returns false if the kernel has no IPVS, even after an attempt to load the module. */
 bool backend_ipvs_is_there(struct director *d);
-/* Whether a director before us may have left its table in nftables. */
+/* Returns whether a previous director process might have left its table in nftables. */
 bool backend_nft_was_used(const struct director *d);

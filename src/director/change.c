@@ -1,4 +1,5 @@
-/* change.c - what leads from the kernel's table to the wanted one. Both are sorted, so one pass does it. */
+/* Computes the changes that turn the kernel's table into the desired table, and formats table entries for
+ * messages. Both tables are sorted, so they can be compared like a merge. See table.h. */
 #include "director/table.h"
 
 #include <errno.h>
@@ -28,7 +29,7 @@ static int put(struct changes *to, enum change_kind kind, const struct virtual_s
         return 0;
 }
 
-/* What is to come and to stay; then what is to go. */
+/* Appends the servers to add or update if `going` is false, and the servers to remove if it is true. */
 static int put_servers(struct changes *to, const struct virtual_service *wanted,
                        const struct virtual_service *actual, bool going)
 {
@@ -87,7 +88,7 @@ int changes_between(const struct table *wanted, const struct table *actual, cons
                 else if (by == 0)
                         error = changes_of_service(new, old, to);
                 else if (sweep || (mine && table_service(mine, &old->key)))
-                        continue; /* last of all, below */
+                        continue; /* Removals are appended last, in the loop below. */
                 else
                         to->foreign++;
         }

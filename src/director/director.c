@@ -1,3 +1,5 @@
+/* The main part of a director: handles commands and new plans, and schedules the backend's work in the event
+ * loop. */
 #include "director/director_inside.h"
 
 #include "base/log.h"
@@ -9,10 +11,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define MEND_AGAIN   span_s(3)  /* when the kernel refused something */
-#define READY_AGAIN  span_s(25) /* likewise on standby, where it is the interval of the readiness check too */
+#define MEND_AGAIN span_s(3) /* retry delay after a failed update of the table */
+/* Retry delay on a standby node, and also the interval of the readiness check. */
+#define READY_AGAIN  span_s(25)
 #define SLOW_FAILURE span_s(12)
-#define TOLD_MOST    20 /* changes that are told one by one */
+#define TOLD_MOST    20 /* changes per batch that are logged individually */
 
 static const struct backend *const backends[] = {&backend_ipvs, &backend_nft};
 
@@ -36,7 +39,7 @@ const char *director_file(const struct director *d, const char *what, char path[
         return path;
 }
 
-/* --- turns --- */
+/* --- event loop steps --- */
 
 void director_begin(struct director *d, enum task task)
 {
@@ -45,7 +48,7 @@ void director_begin(struct director *d, enum task task)
         d->order++;
 }
 
-/* The task is over; the answer to it comes last, for it may bring the next order. */
+/* Ends the task. The result is reported last, because the callback can issue the next command. */
 void director_end(struct director *d, enum director_event event, const char *text)
 {
         director_begin(d, TASK_NONE);
@@ -99,7 +102,7 @@ int director_want(struct director *d)
         int error = active ? farm_table(d->farm, d->now, &d->wanted) : want_on_standby(d);
 
         while (farm_next_changed(d->farm) != SIZE_MAX)
-                ; /* all of that is in it */
+                ; /* Empty the queue: `wanted` already includes these changes. */
         return error;
 }
 
@@ -160,14 +163,15 @@ static void on_timer(uv_timer_t *timer)
         turn(timer->data);
 }
 
-/* A timer that is due at once would not do for the next of many turns: libuv goes on with such timers until
- * none is left, and only then looks whether a heartbeat has come. */
+/* Schedules the next step. Immediate work uses an idle handle instead of a zero timeout, because libuv keeps
+ * running expired timers until none is left before it polls for I/O. A long series of steps would then delay
+ * incoming heartbeats. */
 static void set_timer_at(struct director *d, instant now)
 {
         instant due = instant_min(instant_min(d->save_due, d->close_due), hooks_due(&d->hooks));
 
         if (d->backend->busy(d))
-                due = INSTANT_NEVER; /* its end is the next turn */
+                due = INSTANT_NEVER; /* The backend schedules a step when its job ends. */
         else if (d->task != TASK_NONE || d->more)
                 due = now;
         else if (director_tends(d))
@@ -186,7 +190,7 @@ static void set_timer(struct director *d)
         set_timer_at(d, instant_now());
 }
 
-/* --- orders --- */
+/* --- commands --- */
 
 static const struct backend *choose_backend(struct director *d)
 {
@@ -221,7 +225,8 @@ void director_look(struct director *d)
         order(d, TASK_LOOK);
 }
 
-/* A stop under way leads to the one or the other, too. */
+/* A stop that is in progress is restarted, because readiness determines whether the stop ends with a standby
+ * table or with no table. */
 void director_ready(struct director *d, bool ready, bool held)
 {
         bool released = d->released || !held;
@@ -248,7 +253,7 @@ void director_withdraw(struct director *d)
         d->backend->withdraw(d);
 }
 
-/* The new plan takes the old one's place once all is there. */
+/* Installs a new plan. The old plan is replaced only after the allocations for the new one have succeeded. */
 static int take_plan(struct director *d, struct plan *plan)
 {
         struct plan *kept = malloc(sizeof(*kept));
@@ -357,7 +362,8 @@ static void on_closed(uv_handle_t *handle)
         free(handle);
 }
 
-/* Who hears the answer to an order may free the director in its own turn. */
+/* Frees the director itself. This is deferred because an event callback can call director_free() while turn()
+ * is still using the structure. */
 static void on_timer_closed(uv_handle_t *timer)
 {
         free(timer->data);
@@ -393,7 +399,7 @@ void director_free(struct director *d)
         uv_close((uv_handle_t *)d->timer, on_timer_closed);
 }
 
-/* What was begun is begun again, with the new plan. */
+/* A task that is in progress is restarted with the new plan. */
 int director_set_plan(struct director *d, struct plan *plan)
 {
         struct number *old = d->number;
@@ -435,7 +441,7 @@ size_t director_drain(struct director *d, const struct ip *ip, uint16_t port, bo
         return places;
 }
 
-/* --- for people --- */
+/* --- status information --- */
 
 const char *director_name(const struct director *d)
 {

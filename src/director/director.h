@@ -1,11 +1,16 @@
-/* director.h - one director of this machine: has its servers checked, and while it is active keeps the
- * kernel's IPVS table as these checks and its plan say.
+/* A director (load balancer) on this machine. The director runs health checks on its real servers. While it
+ * is active, it keeps the kernel's table (IPVS or nftables) consistent with its plan and the check results.
+ * It is used by haven-core (src/resource/director.c) and by haven-ldirectord.
  *
- * Checks run from the beginning, on the standby too: who takes over knows already who works. Where it may be
- * started any time, IPVS has its table already (standby.h). It works in
- * portions, a few milliseconds at a time, since it lives in the loop that also carries heartbeats. A director
- * is the owner of the services in its plan, and of those that it has set up before; what else is in the table
- * is somebody else's. */
+ * Health checks start as soon as the director is created, and run on standby nodes too, so a node that takes
+ * over already knows which servers are healthy. On a node that is eligible to take over, the IPVS table is
+ * preloaded (standby.h).
+ *
+ * All functions and callbacks run in the event loop's thread. That loop also carries the cluster heartbeats,
+ * so the director works in steps of a few milliseconds.
+ *
+ * A director owns the virtual services in its plan and those that it set up earlier. Any other service in the
+ * kernel's table belongs to another program. */
 #pragma once
 
 #include "director/farm.h"
@@ -20,99 +25,113 @@ struct director;
 struct problem_sink;
 
 enum director_event {
-        /* answers to director_start(), director_stop(), director_look() */
+        /* Results of director_start(), director_stop() and director_look(). */
         DIRECTOR_EV_STARTED,
         DIRECTOR_EV_START_FAILED,
         DIRECTOR_EV_STOPPED,
         DIRECTOR_EV_STOP_FAILED,
         DIRECTOR_EV_PRESENT,
         DIRECTOR_EV_ABSENT,
-        /* at any time */
+        /* A message for operators, which can arrive at any time. */
         DIRECTOR_EV_NOTE,
 };
 
 typedef void director_event_fn(void *user, enum director_event event, const char *text);
 
-/* Who has the table. */
+/* The kernel facility that holds the table. */
 enum director_backend {
         DIRECTOR_IPVS,
-        DIRECTOR_NFT,  /* nftables, by haven-nft: rewriting only */
-        DIRECTOR_AUTO, /* IPVS where the kernel has it */
+        DIRECTOR_NFT,  /* nftables, through haven-nft; NAT only */
+        DIRECTOR_AUTO, /* IPVS if the kernel has it, otherwise nftables */
 };
 
 struct director_setup {
         uv_loop_t *loop;
         const char *name;
         const char *checker;     /* absolute path of haven-checker */
-        const char *keep;        /* what the names of its files in the run directory begin with */
-        struct sync_daemon sync; /* without an interface: the connections are told to nobody */
-        bool idle;               /* not on this node: nothing is checked, nobody is listened to */
+        const char *keep;        /* path prefix of the director's files in the run directory */
+        struct sync_daemon sync; /* connection synchronization; disabled if no interface is set */
+        /* The director never runs on this node, so it starts neither health checks nor a sync daemon. */
+        bool idle;
         enum director_backend backend;
         bool masquerade; /* nftables: servers see the director as the client */
-        bool sweep;      /* also what is nobody's is cleared away */
-        bool leaves;     /* a stop leaves in the table what the plan says that stays */
+        bool sweep;      /* also remove services that the director does not own */
+        bool leaves;     /* a stop keeps the services that have plan_service.stays set */
         director_event_fn *on_event;
-        /* The rest may be NULL: whether this node is a real server of the address, by configuration; a change
-         * was made in the kernel's table; a check has something to say. */
+        /* The following callbacks are optional. `serves` returns whether the configuration makes this node a
+         * real server with the address `ip`. `on_change` reports a change that was made to the kernel's
+         * table. `on_look` reports every health check result; `check` is an index into plan.check. */
         bool (*serves)(void *user, const struct ip *ip);
         void (*on_change)(void *user, const struct change *change);
         void (*on_look)(void *user, size_t check, const struct check_result *result);
         void *user;
 };
 
-/* Takes ownership of what is in `plan`, also when it fails. Without IPVS in the kernel it is made all the
- * same, and does not start. 0 or a negative errno. */
+/* Creates a director. Takes ownership of the contents of `plan`, even on failure. Creation succeeds even if
+ * the kernel has no IPVS; the error is reported by the start. Returns 0 or a negative errno. */
 int director_new(const struct director_setup *setup, struct plan *plan, struct director **ret_director);
-/* What is in the kernel stays. The loop must turn once more. */
+/* Frees the director, and leaves its table in the kernel. The event loop must run once more to close the
+ * director's handles. */
 void director_free(struct director *d);
-/* What is in the kernel of one that is not active goes, before this returns. */
+/* Removes a standby director's table from the kernel before returning. Does nothing if the director is
+ * active. */
 void director_withdraw(struct director *d);
-/* Another plan in the place of this one: only what differs is changed. Takes ownership. 0, or -ENOMEM: the
- * old one stays. */
+/* Replaces the plan. Only the differences are applied to the kernel. Takes ownership of the contents of
+ * `plan`. Returns 0, or -ENOMEM, in which case the old plan stays in effect. */
 int director_set_plan(struct director *d, struct plan *plan);
 
-/* The table is set up, and kept. Ends in STARTED or START_FAILED, never before it returns. */
+/* Sets up the table and keeps it up to date. The result, DIRECTOR_EV_STARTED or DIRECTOR_EV_START_FAILED, is
+ * never reported before this function returns. */
 void director_start(struct director *d);
-/* What is ours leaves the table, or is made what it is on standby. Ends in STOPPED or STOP_FAILED, never
- * before it returns. */
+/* Removes the director's services from the table, or reduces them to their standby form. The result,
+ * DIRECTOR_EV_STOPPED or DIRECTOR_EV_STOP_FAILED, is never reported before this function returns. */
 void director_stop(struct director *d);
-/* Whether it may be started any time, so that its table is kept in the kernel already. Not before this is
- * called, and not as long as `held`: an earlier director has to be looked after, or stopped, first. */
+/* Sets whether the director might be started at any time, in which case its table is preloaded into the
+ * kernel. Nothing is preloaded before the first call, or until a call has `held` false. `held` means that a
+ * director from a previous process must first be adopted or stopped. */
 void director_ready(struct director *d, bool ready, bool held);
-/* Whether a director before us has left the table there; it is kept up from then on. Ends in PRESENT or
- * ABSENT. */
+/* Checks whether a previous process has left the table in the kernel. If so, the director adopts the table
+ * and becomes active. The result is DIRECTOR_EV_PRESENT or DIRECTOR_EV_ABSENT. */
 void director_look(struct director *d);
 
-/* Drains the server, or no longer; kept across restarts of the daemon. How many places it has in the plan. */
+/* Drains or undrains a real server; port 0 matches every port. The state survives a restart of the daemon.
+ * Returns the number of matching server entries in the plan. */
 size_t director_drain(struct director *d, const struct ip *ip, uint16_t port, bool drain);
 
 /* Raises the director's problems on this node, and starts its readiness check when that is due. */
 void director_problems(struct director *d, const struct problem_sink *to);
 
-/* For people. */
+/* The remaining functions provide status information for operators. */
 const char *director_name(const struct director *d);
 const struct plan *director_plan(const struct director *d);
 const struct farm *director_farm(const struct director *d);
 bool director_active(const struct director *d);
-/* The farm may say what the table does not show yet: that follows in the next turns of the loop. */
+/* Returns whether the farm might contain changes that are not in the kernel's table yet. The next iterations
+ * of the event loop apply them. */
 bool director_is_behind(const struct director *d);
-/* Not active, but its table is in the kernel. */
+/* Returns whether the director is on standby with its table preloaded into the kernel. */
 bool director_stands_by(const struct director *d);
-/* Of a service, on a node that is not active. */
+/* Returns which part of the service a standby node keeps in its table. `service` is an index into
+ * plan.service. */
 enum standing director_standing(const struct director *d, size_t service);
-/* What the table's entry of a service is to be as things are; or would be, where there is none. The servers
- * are the caller's to free. 0, or -ENOMEM. */
+/* Computes the desired table entry for service `i` of the plan. For a service that is not in this node's
+ * table, computes the entry that the active director would have. The caller frees the result with
+ * service_done(). Returns 0 or -ENOMEM. */
 int director_service(const struct director *d, size_t i, instant now, struct virtual_service *ret_service);
-/* "" when all is well; else what is wrong with the table. */
+/* Returns a description of what is wrong with the table, or "" if nothing is wrong. */
 const char *director_trouble(const struct director *d);
-/* Who has its table: "ipvs", "nft". */
+/* Returns the name of the backend: "ipvs" or "nft". */
 const char *director_backend(const struct director *d);
-/* Whether that counts bytes and packets, not connections alone. */
+/* Returns whether the backend counts bytes and packets in addition to connections. */
 bool director_counts_bytes(const struct director *d);
-/* What the kernel has, counters included: services of the plan, and how many others there are. To be freed
- * with table_free(). A small table of IPVS is read now. All others, which take long, are as they were so long
- * ago, and are read again soon if that is more than a second. */
+/* Reads the director's services from the kernel, including their counters. `ret_foreign` receives the number
+ * of services that the director does not own. The caller frees the table with table_free(). Returns 0 or a
+ * negative errno.
+ *
+ * A small IPVS table is read immediately. Any other table takes too long to read, so the result is a cached
+ * copy whose age is stored in `ret_age`. A copy that is more than a second old is refreshed soon. */
 int director_read(struct director *d, struct table *ret_table, size_t *ret_foreign, span *ret_age);
-/* What check `check` of the plan says. False: nothing yet. */
+/* Gets the latest result of the plan's health check with index `check`. Returns false if there is no result
+ * yet. */
 bool director_check(const struct director *d, size_t check, struct check_result *ret_result,
                     char text[static REASON_TEXT]);

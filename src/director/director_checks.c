@@ -1,3 +1,5 @@
+/* Runs the health checks of a director's plan in the director's own haven-checker process, and passes the
+ * results to the farm. */
 #include "director/director_inside.h"
 
 #include "base/log.h"
@@ -9,9 +11,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* All verdicts are written at once, and those of a large farm come together. */
+/* Delay before check results are saved. Each save writes all results, and the results of a large farm tend to
+ * change together. */
 #define SAVE_AFTER span_ms(500)
-/* Room above it, for those that give way. */
+/* Upper bound for hashed check IDs. The range above it is left for IDs that are incremented after a
+ * collision. */
 #define NUMBER_LIMIT (UINT32_MAX - 100000)
 
 static int compare_numbers(const void *one, const void *two)
@@ -37,8 +41,8 @@ static void tell_server(const struct director *d, size_t check, const struct che
         d->setup.on_event(d->setup.user, DIRECTOR_EV_NOTE, text);
 }
 
-/* "75%", as agents of load balancers say it, or "75"; what else stands on the line is for people. A server
- * that does not say how much it can take gets all of its weight. */
+/* Parses the weight that a check command printed: "75%", as load balancer agents print it, or "75". The rest
+ * of the line is ignored. A server that reports no valid percentage gets its full weight. */
 static uint8_t percent_of(const char *said)
 {
         char *end;
@@ -86,7 +90,8 @@ void director_start_checks(struct director *d)
         if (d->plan->check_count && !d->checker) {
                 error = checker_new(d->setup.loop, d->setup.checker, on_result, d, &d->checker);
                 if (!error)
-                        checker_load(d->checker, director_file(d, "checks", path)); /* without: all unknown */
+                        /* If loading fails, all results start as unknown. */
+                        checker_load(d->checker, director_file(d, "checks", path));
         }
         for (size_t i = 0; i < d->plan->check_count && !error; i++) {
                 const struct number *n = &d->number[i];
@@ -104,7 +109,8 @@ void director_start_checks(struct director *d)
                         d->name, strerror(-error));
 }
 
-/* A check keeps its number across plans and restarts by what it is called; of two, one gives way. */
+/* The ID is a hash of the check's name, so a check keeps its ID across reloads and restarts. If two IDs
+ * collide, one of them is incremented. */
 struct number *director_number_checks(const struct plan *p)
 {
         struct number *number = calloc(p->check_count + 1, sizeof(*number));

@@ -1,12 +1,11 @@
-/* director_inside.h - what a director is made of; for its own files only, everybody else reads director.h.
+/* The internal state of a director. Private to src/director; other modules use director.h.
  *
- * director.c          its orders and plans, and the turns of the loop
- * director_checks.c   the checks of its plan
- * director_manners.c  what only ldirectord's files ask for: fallback commands, files that close a server
- * forwarding.c        whether this machine lets packets through to the servers
- * problems.c          its entries in the cluster's list of problems
- * backend.h           who has the table: ipvs/backend.c, nft/backend.c
- */
+ * director.c           commands, plans and scheduling in the event loop
+ * director_checks.c    the health checks of the plan
+ * director_manners.c   ldirectord features: fallback commands and maintenance directories
+ * forwarding.c         checks that this machine forwards packets to the real servers
+ * problems.c           the director's entries in the cluster's list of problems
+ * backend.h            the backends that hold the table: ipvs/backend.c and nft/backend.c */
 #pragma once
 
 #include "director/backend.h"
@@ -18,7 +17,9 @@
 #include "director/own.h"
 #include "problem/readiness.h"
 
-/* What is being done, in turns. */
+/* The operation in progress, which can span several iterations of the event loop. TASK_LOOK searches for a
+ * table that a previous process left. TASK_VERIFY compares the kernel's table with the desired table, and
+ * repairs it. */
 enum task {
         TASK_NONE,
         TASK_START,
@@ -27,13 +28,13 @@ enum task {
         TASK_VERIFY,
 };
 
-/* The checker's number for a check of the plan. */
+/* Maps the ID under which haven-checker knows a check to the check's index in the plan. */
 struct number {
         uint32_t id;
         size_t check;
 };
 
-/* How often the table is looked at again: somebody else may have changed it. */
+/* Interval at which the kernel's table is verified, because another program might have changed it. */
 #define LOOK_AGAIN span_s(10)
 
 #define NFT_DIGEST         17
@@ -42,34 +43,34 @@ struct number {
 struct director_ipvs {
         struct ipvs kernel;
         enum {
-                PHASE_SERVICES, /* read what services there are */
-                PHASE_SERVERS,  /* and whom they have */
-                PHASE_COMPARE,  /* with what is wanted */
-                PHASE_MAKE,     /* make the changes */
+                PHASE_SERVICES, /* read the list of virtual services */
+                PHASE_SERVERS,  /* read their real servers */
+                PHASE_COMPARE,  /* compare with the desired table */
+                PHASE_MAKE,     /* apply the changes */
         } phase;
-        uint32_t order;    /* that `phase` and all below are of */
-        struct table mine; /* keys of what we have set up, or will */
-        struct table seen; /* the kernel's when it was last read whole, counters included */
+        uint32_t order;    /* value of director.order to which the task state here belongs */
+        struct table mine; /* keys of the services that the director owns */
+        struct table seen; /* the kernel's table at the last full read, with counters */
         size_t read;       /* services of `actual` whose servers have been read */
         struct changes changes;
         size_t made;
         size_t refused;
         char refusal[CHANGE_TEXT + IPVS_WHY];
-        bool known;        /* `actual` is what is in the kernel, unless somebody else has changed it */
-        bool brief;        /* this task has taken that for granted */
-        int sync_error[2]; /* by enum sync_role, what was said last */
+        bool known;        /* `actual` matches the kernel, barring outside changes */
+        bool brief;        /* the current task trusts `actual` and skips reading the table */
+        int sync_error[2]; /* last error of each sync daemon, indexed by enum sync_role */
 };
 
 struct director_nft {
         char table[280];
         char program[256];
-        char digest[NFT_DIGEST]; /* of what was listed after our last change */
-        uint32_t generation;     /* of all rules of the kernel, then; 0: not known */
-        bool known;              /* `actual` is what is in the kernel, unless the digest is another */
-        struct nft_job *job;     /* one at a time */
+        char digest[NFT_DIGEST]; /* digest of the table after the director's last change */
+        uint32_t generation;     /* the kernel's ruleset generation at that time; 0 if unknown */
+        bool known;              /* `actual` matches the kernel, provided that the digest is unchanged */
+        struct nft_job *job;     /* the running haven-nft call, or NULL */
         enum nft_what what;
-        uint32_t order; /* for which it was called */
-        instant asked;  /* when somebody wanted to know */
+        uint32_t order; /* value of director.order when the job was started */
+        instant asked;  /* when the counters were last requested */
 };
 
 struct director {
@@ -79,84 +80,95 @@ struct director {
         char checker_path[256];
         struct plan *plan;
         struct farm *farm;
-        struct number *number; /* of the plan's checks, sorted by id, */
-        uint32_t *id;          /* and in their order */
+        struct number *number; /* the plan's checks, sorted by ID */
+        uint32_t *id;          /* check IDs, indexed like plan.check */
         struct checker *checker;
         struct drains drains;
         struct hooks hooks;
 
         bool active;
-        bool ready;     /* may be started any time: */
-        bool released;  /* and nothing of an earlier director's is held any more */
-        bool standing;  /* not active, and something of ours is in the kernel, or may be */
-        struct own own; /* this machine's addresses, when the table on standby was last looked at */
-        uint32_t order; /* grows with each task: an answer to an earlier one comes too late */
+        bool ready;     /* the director might be started at any time */
+        bool released;  /* no director from a previous process is waiting to be adopted or stopped */
+        bool standing;  /* not active, but the kernel might hold some of the director's services */
+        struct own own; /* this machine's addresses when the standby table was last computed */
+        /* Incremented for each task, so that the results of an earlier task can be recognized as stale. */
+        uint32_t order;
         enum task task;
-        bool renewed;        /* the plan is another since the table was set up */
-        struct table wanted; /* what the task leads to */
-        struct table actual; /* the kernel's, as far as we know; ours only, while active */
+        bool renewed;        /* the plan or the readiness has changed since the table was set up */
+        struct table wanted; /* the table that the current task is to produce */
+        /* Cached copy of the kernel's table. Between tasks, it contains only the director's own services. */
+        struct table actual;
         char trouble[CHANGE_TEXT + IPVS_WHY + 96];
-        char shut[DIRECTOR_SHUT_TEXT]; /* the table stands, and the kernel forwards nothing; "" */
+        char shut[DIRECTOR_SHUT_TEXT]; /* message if IP forwarding is disabled, or "" */
         instant look_again;
-        instant counted; /* when the counters that are known were read */
+        instant counted; /* when the cached counters were read */
 
         const struct backend *backend;
         struct director_ipvs ipvs;
         struct director_nft nft;
-        struct readiness readiness; /* of a standby */
+        struct readiness readiness; /* readiness check of a standby node */
         struct nft_job *nft_probe;
 
-        instant save_due;  /* verdicts have changed, and are written down then; INSTANT_NEVER: none have */
-        bool more;         /* services have changed that have not been followed yet */
-        instant now;       /* when our turn of the loop began */
-        uv_idle_t *soon;   /* something is to be done in the next turn of the loop */
-        uv_timer_t *timer; /* or later */
-        bool freed;        /* but for this struct, which goes with the timer */
+        instant save_due;  /* when to save changed check results, or INSTANT_NEVER */
+        bool more;         /* services have changed and are not applied to the kernel yet */
+        instant now;       /* start time of the current step */
+        uv_idle_t *soon;   /* runs a step in the next iteration of the event loop */
+        uv_timer_t *timer; /* runs a step later */
+        bool freed;        /* director_free() was called; the struct is freed when `timer` is closed */
 
-        instant close_due; /* when the directories that close servers are looked at; INSTANT_NEVER: none */
+        instant close_due; /* when to read the maintenance directories; INSTANT_NEVER if there are none */
         struct closing *closing;
-        bool commands;         /* some service has a fallback command */
-        unsigned char *told;   /* by service: what its fallback command was run with, enum told */
-        struct child *command; /* the one that runs; NULL: none */
+        bool commands;         /* at least one service has a fallback command */
+        unsigned char *told;   /* per service: last argument of its fallback command (enum told) */
+        struct child *command; /* the running fallback command, or NULL */
 };
 
-/* The path of one of its files in the run directory. */
+/* Size of the path of one of the director's files in the run directory. */
 #define DIRECTOR_PATH 300
 const char *director_file(const struct director *d, const char *what, char path[static DIRECTOR_PATH]);
-/* A service may have to become another. */
+/* Schedules a step because the desired state of a service might have changed. */
 void director_look_soon(struct director *d);
 
-/* For the back ends: a task begins, is over with this answer, or failed; there may be something to do. */
+/* Task control for the backends. director_begin() starts a task and abandons the current one. director_end()
+ * ends the task and reports `event`. director_failed() records an error, ends the task and schedules a retry.
+ * director_turn_soon() recomputes when the next step is due. */
 void director_begin(struct director *d, enum task task);
 void director_end(struct director *d, enum director_event event, const char *text);
 void director_failed(struct director *d, const char *text);
 void director_turn_soon(struct director *d);
-/* `wanted` is what the table shall be by plan, verdicts and time, active or on standby, once the task is
- * over; all that had changed is in it. 0, or -ENOMEM. */
+/* Sets `d->wanted` to the table that the current task must produce, in its active or standby form, from the
+ * plan, the check results and the time. Empties the farm's queue of changed services. Returns 0 or
+ * -ENOMEM. */
 int director_want(struct director *d);
-/* Whether its table is looked after, active or on standby. */
+/* Returns whether the director maintains a table, either as the active director or on standby. */
 bool director_tends(const struct director *d);
-/* The table is as it shall be: says when it is of no use, once. */
+/* Checks that the kernel forwards packets for the table that has just been set up. Each new problem is
+ * reported once. */
 void director_look_at_forwarding(struct director *d);
-/* Whether a disabled forwarding sysctl would keep packets from a server of the table. If so, `text` names both. */
+/* Returns whether a disabled forwarding sysctl would keep packets from a server of the table. If so, `text`
+ * names the sysctl and the server. */
 bool director_forwarding_is_off(const struct table *table, char text[static DIRECTOR_SHUT_TEXT]);
-/* What has been changed, for the log and whoever listens. */
+/* Logs changes that were made to the table, and passes them to the `on_change` callback. */
 void director_tell(const struct director *d, const struct changes *c);
 
-/* By id, each its own; and the ids in the order of the checks. NULL: no memory. */
+/* Assigns a unique ID to each check of the plan. Returns an array sorted by ID that the caller frees, or NULL
+ * if out of memory. */
 struct number *director_number_checks(const struct plan *p);
+/* Returns the same IDs indexed like plan.check. The caller frees the array. Returns NULL if out of memory. */
 uint32_t *director_ids(const struct number *sorted, size_t count);
-/* Starts what the plan has, and hears what is known already. */
+/* Starts the plan's health checks, and passes any results that are already known to the farm. */
 void director_start_checks(struct director *d);
-/* Stops what the plan has no more; `old` is what was started before, `count` of them. */
+/* Stops the checks in `old`, the `count` checks of the previous plan, that are not in the current plan. */
 void director_stop_checks(struct director *d, const struct number *old, size_t count);
-/* So that the next daemon need not begin with not knowing. */
+/* Saves the check results if that is due, so that a restarted daemon does not begin with unknown results. */
 void director_save_checks(struct director *d);
 
-/* The plan is new; takes ownership of `told`, a byte for each of its services. */
+/* Sets up the ldirectord features for a new plan. Takes ownership of `told`, which has one byte per
+ * service. */
 void director_take_manners(struct director *d, unsigned char *told);
 void director_end_manners(struct director *d);
-/* Closes and opens servers, when that is due. */
+/* Rereads the maintenance directories if that is due, and takes servers into or out of maintenance
+ * accordingly. */
 void director_close_servers(struct director *d);
-/* Runs the fallback command of a service that has become another, one after the other. */
+/* Runs the fallback command of a service that has gone up or down. Only one command runs at a time. */
 void director_tell_fallbacks(struct director *d);

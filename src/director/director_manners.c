@@ -1,3 +1,6 @@
+/* Implements two director features that only ldirectord files can request: maintenance directories
+ * (`maintenancedir`) and fallback commands (`fallbackcommand`). A server is "closed" while a file in the
+ * maintenance directory names it. */
 #include "director/director_inside.h"
 
 #include "base/log.h"
@@ -13,25 +16,26 @@
 #include <string.h>
 
 #define CLOSE_EVERY span_s(2)
-#define CLOSED_MAX  256 /* files in one directory that are looked at */
+#define CLOSED_MAX  256 /* maximum number of servers read from one directory */
 
-/* What a service's fallback command was last run with. */
+/* The argument with which a service's fallback command was last run. */
 enum told { TOLD_NOTHING, TOLD_START, TOLD_STOP };
 
-/* --- closed servers --- */
+/* --- servers in maintenance --- */
 
-/* What is in one directory. */
+/* The servers that are named in one maintenance directory. */
 struct closed {
         char *directory;
-        bool unknown; /* it cannot be read: who was closed stays so */
+        bool unknown; /* the directory is unreadable, so its servers keep their state */
         size_t count;
         struct {
                 struct ip ip;
-                uint16_t port; /* 0: all of them */
+                uint16_t port; /* 0 matches every port */
         } server[CLOSED_MAX];
 };
 
-/* "ADDRESS", "ADDRESS:PORT", "[ADDRESS]:PORT", or a name of /etc/hosts instead of the address. */
+/* Adds the server that a file name denotes: "ADDRESS", "ADDRESS:PORT" or "[ADDRESS]:PORT". A host name from
+ * /etc/hosts can replace the address. Other file names are ignored. */
 static void add_closed(const char *file, struct closed *to)
 {
         struct ldirectord_lookup lookup = plan_lookup(file);
@@ -76,12 +80,12 @@ struct directories {
         struct closed *in;
 };
 
-/* They are read beside the loop, for their disk may hang. */
+/* The maintenance directories are read in a worker thread, because their disk might hang. */
 struct closing {
         struct director *d;
         struct beside *beside;
-        struct directories known; /* as they were read last, for the next plan */
-        struct directories asked; /* the thread's while it is busy */
+        struct directories known; /* result of the last read; also applied to a new plan */
+        struct directories asked; /* owned by the worker thread while it is busy */
 };
 
 static void read_all(void *user)
@@ -138,7 +142,7 @@ static void tell_closed(const struct director *d, const struct plan_server *s, b
         d->setup.on_event(d->setup.user, DIRECTOR_EV_NOTE, text);
 }
 
-/* Whether that changed anything. */
+/* Applies the last known contents of the directories to the farm. Returns whether any server changed. */
 static bool close_known(struct director *d, bool tell)
 {
         bool any = false;
@@ -234,11 +238,11 @@ void director_take_manners(struct director *d, unsigned char *told)
                         d->close_due = INSTANT_LONG_AGO;
                 d->commands |= d->plan->service[i].fallback_command != NULL;
         }
-        if (d->closing) /* who was closed is so from the start */
+        if (d->closing) /* Servers in maintenance stay there under the new plan. */
                 close_known(d, false);
 }
 
-/* A command that runs runs on. */
+/* A fallback command that is still running is allowed to finish. */
 void director_end_manners(struct director *d)
 {
         free(d->told);

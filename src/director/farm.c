@@ -1,3 +1,5 @@
+/* Derives the state and weight of each real server from check results, drains and slow start. The director
+ * calls this module; see farm.h. */
 #include "director/farm.h"
 
 #include "director/places.h"
@@ -7,14 +9,15 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* A weight that rises does so in steps no shorter than this: each is a change in the kernel's table. */
+/* Minimum interval between weight increases during slow start. Each increase is a change to the kernel's
+ * table. */
 #define STEP span_s(1)
 
 struct server {
-        enum server_state state; /* but for SERVER_DRAINED */
+        enum server_state state; /* never SERVER_DRAINED; see `drained` */
         bool drained;
-        bool closed;      /* is down whatever its checks say */
-        instant up_since; /* in SERVER_SLOW_START */
+        bool closed;      /* in maintenance: down regardless of its checks */
+        instant up_since; /* valid in SERVER_SLOW_START */
 };
 
 struct service {
@@ -23,7 +26,7 @@ struct service {
         bool changed;
 };
 
-/* Where a check counts. */
+/* Links a health check to a server of a service that depends on it. */
 struct use {
         size_t check, service, server;
 };
@@ -31,14 +34,14 @@ struct use {
 struct farm {
         const struct plan *plan;
         struct service *service;
-        enum verdict_state *verdict; /* by check */
-        uint8_t *share;              /* by check: percent of a server's weight */
+        enum verdict_state *verdict; /* indexed by check */
+        uint8_t *share;              /* indexed by check: percentage of the server's weight */
         size_t use_count;
-        struct use *use; /* by check */
+        struct use *use; /* sorted by check */
         struct places places;
-        size_t rising;         /* servers in their slow start */
-        size_t first, waiting; /* services that have changed, in the ring below */
-        size_t *ring;          /* of as many as there are services */
+        size_t rising;         /* number of servers in slow start */
+        size_t first, waiting; /* head index and length of the queue in `ring` */
+        size_t *ring;          /* queue of changed services; capacity: the number of services */
 };
 
 static int compare_uses(const void *one, const void *two)
@@ -68,7 +71,7 @@ static bool list_uses(struct farm *f)
         return f->use;
 }
 
-/* Somebody has to look at the service; one that waits already does so once. */
+/* Queues the service for farm_next_changed(), unless it is already queued. */
 static void set_changed(struct farm *f, size_t service)
 {
         if (f->service[service].changed)
@@ -164,7 +167,8 @@ void farm_free(struct farm *f)
         free(f);
 }
 
-/* Who has been down comes back slowly; who was never seen down has been at work all along. */
+/* Returns a server's state after a check result. Slow start applies only to a server that was down, because a
+ * server in the unknown state has been receiving connections all along. */
 static enum server_state state_after(const struct plan_service *p, enum server_state before,
                                      enum verdict_state said)
 {
@@ -178,7 +182,8 @@ static enum server_state state_after(const struct plan_service *p, enum server_s
         return before == SERVER_SLOW_START ? SERVER_SLOW_START : SERVER_UP;
 }
 
-/* One that is down is enough; being up takes all. */
+/* Combines the results of a server's checks. The server is down if any check is down, and up only if all
+ * checks are up. */
 static enum verdict_state verdict_of(const struct farm *f, const struct plan_server *s)
 {
         enum verdict_state said = VERDICT_UP;
@@ -211,7 +216,7 @@ static bool hear_for(struct farm *f, const struct use *u, instant now)
         return true;
 }
 
-/* NULL: it counts nowhere. */
+/* Returns the first use of the check, or NULL if no server depends on it. */
 static const struct use *first_use(const struct farm *f, size_t check)
 {
         struct use sought = {.check = check};
@@ -306,7 +311,8 @@ bool farm_close(struct farm *f, size_t service, size_t server, bool closed)
         return true;
 }
 
-/* Of what its checks leave it; nothing only if one of them says so. */
+/* Returns the configured weight scaled by the lowest percentage that the server's checks report. The result
+ * is rounded up, so scaling yields 0 only if a check reports 0 percent. */
 static uint32_t full_weight(const struct farm *f, const struct plan_server *planned)
 {
         uint32_t share = 100;
@@ -331,7 +337,7 @@ static uint32_t weight_of(const struct farm *f, const struct plan_service *p,
         return weight ? weight : 1;
 }
 
-/* From one step of a rising weight to the next. */
+/* Returns the interval between two weight increases during slow start. */
 static span step_of(const struct plan_service *p, const struct plan_server *planned)
 {
         uint32_t full = planned->real.weight ? planned->real.weight : 1;
@@ -382,8 +388,10 @@ size_t farm_next_changed(struct farm *f)
         return service;
 }
 
-/* Whether the server has a place in the table at all. By UDP a client that goes on sending from one port
- * never begins anew: as long as its server stands there, it stays with it, dead or not. */
+/* Returns whether the server belongs in the table at all. A failed UDP server is removed even with
+ * FAILED_QUIESCE, unless each packet is scheduled separately. A UDP client that keeps sending from one port
+ * never opens a new connection, so it would stay with the failed server for as long as that server is in the
+ * table. */
 static bool stands(const struct plan_service *p, const struct server *s)
 {
         bool forgets = p->service.key.protocol != IPPROTO_UDP || (p->service.flags & SERVICE_ONE_PACKET);
@@ -408,7 +416,8 @@ int farm_service(const struct farm *f, size_t i, instant now, struct virtual_ser
                 struct real_server r = p->server[j].real;
                 if (!stands(p, &s->server[j]))
                         continue;
-                /* too few of them would drown: they finish what they have, the fallback gets what is new */
+                /* Below the quorum, the remaining servers would be overloaded. They keep their existing
+                 * connections, and the fallback server gets the new ones. */
                 r.weight = fallback ? 0 : weight_of(f, p, &p->server[j], &s->server[j], now);
                 error = service_add(ret_service, &r);
         }

@@ -1,8 +1,12 @@
-/* farm.h - which real servers work, and what the kernel's table is to hold because of that.
+/* Tracks which real servers are healthy, and computes the desired kernel table from that state.
  *
- * Pure: verdicts, drains and the time go in, the wanted table comes out. Nothing is allocated while it runs
- * but what is handed out. A server nobody has an opinion of yet is used: a director that takes over must
- * serve before its first checks are back, and a server that is down then is found out by them. */
+ * This module performs no I/O. Its inputs are check results, drain requests and the time. After farm_new(),
+ * it allocates only the results that it returns. Services, servers and checks are identified by their indexes
+ * in the plan.
+ *
+ * A server that has no check result yet is used, unless it is marked USE_PROVEN. A director that takes over
+ * must serve clients before its first checks complete, and those checks then detect any server that is
+ * down. */
 #pragma once
 
 #include "base/instant.h"
@@ -11,51 +15,57 @@
 
 struct farm;
 
-/* Why a server is in the table the way it is. */
+/* The state of a real server, which determines its entry in the table. */
 enum server_state {
-        SERVER_UNKNOWN, /* not checked yet, and used */
+        SERVER_UNKNOWN, /* not checked yet, and in use */
         SERVER_UP,
-        SERVER_SLOW_START, /* up again; its weight still rises */
+        SERVER_SLOW_START, /* recovered; its weight is still rising */
         SERVER_DOWN,
-        SERVER_DRAINED, /* weight 0, as somebody has asked for */
+        SERVER_DRAINED, /* weight 0 at an operator's request */
         SERVER_OFF,     /* never used */
 };
 
-/* `plan` must live as long. NULL: no memory. */
+/* Creates a farm. `plan` must outlive the farm. Returns NULL if out of memory. */
 struct farm *farm_new(const struct plan *plan);
 void farm_free(struct farm *f);
 const struct plan *farm_plan(const struct farm *f);
 
-/* What check `check` of the plan says. True: a server changed its state, and services have to be looked at.
- */
+/* Records the result of a health check. Returns true if a server changed state, in which case the caller must
+ * process farm_next_changed(). */
 bool farm_hear(struct farm *f, size_t check, enum verdict_state verdict, instant now);
-/* This is what the kernel has already, the servers in order: what stands there with a weight, and has to be
- * found up before it is used, has been, by whoever put it there, and is used until a check says otherwise. */
+/* Adopts the state of the kernel's table, which must be sorted. A USE_PROVEN server that has a nonzero weight
+ * there has evidently passed its checks under the program that added it. The server is therefore used until a
+ * check fails. */
 void farm_find(struct farm *f, const struct table *actual);
-/* The server that check `check` looks at gets so much of its weight, 0 to 100 percent; of several such checks
- * the least counts. True: that is new. */
+/* Limits the server that `check` probes to `percent` (0 to 100) of its weight. If several checks set a limit,
+ * the lowest applies. Returns true if the value changed. */
 bool farm_weigh(struct farm *f, size_t check, uint8_t percent);
-/* Drains the server, or no longer, wherever it stands; port 0: whatever its port. How many places that
- * concerns. */
+/* Drains or undrains a server in every service that uses it; port 0 matches every port. Returns the number of
+ * matching server entries. */
 size_t farm_drain(struct farm *f, const struct ip *ip, uint16_t port, bool drain);
-/* The server is down whatever its checks say, or no longer. True: that is new. */
+/* Takes a server into or out of maintenance. A server in maintenance is down regardless of its checks.
+ * Returns true if the setting changed. */
 bool farm_close(struct farm *f, size_t service, size_t server, bool closed);
-/* Time has passed: servers in their slow start get their next weight. */
+/* Advances slow start: queues the affected services for a weight update, and ends slow starts that are
+ * complete. */
 void farm_tick(struct farm *f, instant now);
-/* When farm_tick() has something to do next. */
+/* Returns when farm_tick() must be called next, or INSTANT_NEVER. */
 instant farm_due(const struct farm *f, instant now);
 
-/* The next service of which farm_service() gives something new since it was last asked here, or SIZE_MAX. */
+/* Dequeues the next service for which the result of farm_service() might have changed. Returns SIZE_MAX if
+ * there is none. */
 size_t farm_next_changed(struct farm *f);
-/* The table's entry of service i; the servers are the caller's to free. 0, or -ENOMEM. */
+/* Computes the desired table entry for service `i`. The caller frees it with service_done(). Returns 0 or
+ * -ENOMEM. */
 int farm_service(const struct farm *f, size_t i, instant now, struct virtual_service *ret_service);
-/* All of it, sorted. 0, or -ENOMEM. */
+/* Computes the whole desired table, sorted. The caller frees it with table_free(). Returns 0 or -ENOMEM. */
 int farm_table(const struct farm *f, instant now, struct table *ret_table);
 
 bool farm_service_up(const struct farm *f, size_t service);
-/* How many of its servers are in use. */
+/* Returns the number of the service's servers that are in use. */
 size_t farm_working(const struct farm *f, size_t service);
 enum server_state farm_server(const struct farm *f, size_t service, size_t server);
-/* The index of a check that has taken the server out of use. SIZE_MAX if there is none, or if the server is drained or closed. */
+/* Returns the index of a check that has taken the server out of use. Returns SIZE_MAX if there is none, or if
+ * the server is drained or in maintenance. */
 size_t farm_failed_check(const struct farm *f, size_t service, size_t server);
 const char *server_state_name(enum server_state state); /* "unknown", "up", "slow-start", ... */

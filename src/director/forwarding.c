@@ -1,4 +1,5 @@
-/* Whether this machine lets through what its table sends elsewhere. The kernel takes the table either way, and says nothing. */
+/* Checks that IP forwarding is enabled for the NAT servers in a director's table. The kernel accepts the
+ * table even if forwarding is disabled, and reports no error. */
 #include "director/director_inside.h"
 
 #include "base/text.h"
@@ -7,7 +8,7 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Where that cannot be read, nothing is known to be wrong. */
+/* Returns whether the sysctl file contains 0. An unreadable setting is not treated as an error. */
 static bool is_off(const char *setting)
 {
         int fd = open(setting, O_RDONLY | O_CLOEXEC);
@@ -20,7 +21,8 @@ static bool is_off(const char *setting)
         return n == 1 && digit == '0';
 }
 
-/* A server that is reached through this machine, or NULL. */
+/* Returns a NAT server of this address family that is on another machine and so requires forwarding, or
+ * NULL. */
 static const struct real_server *find_behind(const struct table *t, sa_family_t family, const struct own *own)
 {
         for (size_t i = 0; i < t->count; i++)

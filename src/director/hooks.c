@@ -1,3 +1,4 @@
+/* Starts and supervises the `on-up` and `on-down` commands of a director. See hooks.h. */
 #include "director/hooks.h"
 
 #include "base/text.h"
@@ -121,7 +122,8 @@ static bool is_down(const struct hook *hook, const struct farm *farm)
         return state == SERVER_DOWN || hook->down;
 }
 
-/* NULL: all slots are in use, or the previous command of this hook is still running. */
+/* Returns a free slot. Returns NULL if all slots are in use, or if the previous command of this hook is still
+ * running. */
 static struct hook_run *find_slot(struct hooks *h, const struct hook *hook)
 {
         struct hook_run *slot = NULL;

@@ -1,7 +1,8 @@
-/* hooks.h - runs the `on-up` and `on-down` commands of a director's real servers and virtual services.
+/* Runs the `on-up` and `on-down` commands (hooks) of a director's real servers and virtual services. The
+ * director calls these functions from its event loop.
  *
- * Each hook remembers the state that its last command reported, and runs again when the farm differs from that state.
- * A change that is reversed while a command is running therefore causes no further command. */
+ * Each hook remembers the state that its last command reported, and runs again when the farm differs from
+ * that state. A change that is reversed while a command is running therefore causes no further command. */
 #pragma once
 
 #include "director/farm.h"
@@ -12,15 +13,15 @@
 
 struct hook {
         const struct plan_hooks *plan;
-        size_t service, server; /* server SIZE_MAX: the hook of the service itself */
+        size_t service, server; /* plan indexes; `server` is SIZE_MAX for the service's own hook */
         bool down;
         bool is_new; /* a service whose first state has not been reported */
 };
 
 struct hook_run {
         struct hooks *hooks;
-        struct child *child;       /* NULL: this slot is free */
-        struct plan_hooks subject; /* without commands */
+        struct child *child;       /* NULL if this slot is free */
+        struct plan_hooks subject; /* copy of the hook's names, without the commands */
         bool down;
         instant deadline;
 };
@@ -28,18 +29,19 @@ struct hook_run {
 struct hooks {
         uv_loop_t *loop;
         const char *director;
-        void (*on_end)(void *user, const char *failure); /* failure NULL: the command succeeded */
+        void (*on_end)(void *user, const char *failure); /* `failure` is NULL on success */
         void *user;
         size_t count;
         struct hook *hook; /* sorted by subject */
         struct hook_run run[HOOKS_RUNNING_MAX];
 };
 
-/* Call before the previous plan is freed. Hooks that still exist keep their state. 0, or -ENOMEM and nothing has changed. */
+/* Switches to the hooks of a new plan. Must be called before the previous plan is freed. Hooks that still
+ * exist keep their state. Returns 0, or -ENOMEM with nothing changed. */
 int hooks_set_plan(struct hooks *h, const struct plan *plan);
 /* Starts the commands that are due, and kills those that have timed out. */
 void hooks_tend(struct hooks *h, const struct farm *farm, bool active, instant now);
-/* When the next running command times out. */
+/* Returns when the next running command times out, or INSTANT_NEVER. */
 instant hooks_due(const struct hooks *h);
-/* Running commands continue. */
+/* Frees the hooks. Commands that are still running are allowed to finish. */
 void hooks_done(struct hooks *h);

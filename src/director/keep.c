@@ -1,3 +1,5 @@
+/* Reads and writes the files in which a director records its virtual services and drained servers. See
+ * keep.h. */
 #include "director/keep.h"
 
 #include "base/file.h"
@@ -12,7 +14,8 @@
 #include <unistd.h>
 
 #define FILE_MAX (1 << 23)
-/* A file of drains is written anew when it has so many lines more than there are drained servers, twice. */
+/* The drain file is rewritten when its line count reaches twice the number of drained servers plus this
+ * margin. */
 #define LINES_SPARE 256
 
 int drains_set(struct drains *d, const struct ip *ip, uint16_t port, bool drain)
@@ -83,7 +86,8 @@ int virtual_key_parse(const char *text, struct virtual_key *ret_key)
         return 0;
 }
 
-/* Takes ownership of the text. */
+/* Replaces the file with `text`, and frees `text`. If `whole` is false, the text is incomplete and the result
+ * is -ENOMEM. */
 static int replace(const char *path, char *text, size_t n, bool whole)
 {
         int error = whole ? file_replace(path, text, n, 0600) : -ENOMEM;
@@ -118,13 +122,13 @@ static int keep_drains(const char *path, struct drains *d)
                 fprintf(to, "%s%s\n", d->server[i].exception ? "-" : "",
                         endpoint_format(&d->server[i].ip, d->server[i].port, endpoint));
         close_drains(d);
-        bool whole = fclose(to) == 0; /* sets text and n */
+        bool whole = fclose(to) == 0; /* fclose() sets `text` and `n`. */
         int error = replace(path, text, n, whole);
         d->lines = error ? SIZE_MAX : d->count;
         return error;
 }
 
-/* The file, open for lines at its end. */
+/* Opens the file for appending. Returns NULL on failure. */
 static FILE *append_to(const char *path)
 {
         int fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0600);
@@ -135,7 +139,7 @@ static FILE *append_to(const char *path)
         return file;
 }
 
-/* A line at the end, "10.0.0.11:80", or "-10.0.0.11:80" for one that is drained no more. */
+/* Appends "10.0.0.11:80" for a drained server, or "-10.0.0.11:80" for an undrained server. */
 static int append_drain(const char *path, struct drains *d, const struct drained *server, bool drain)
 {
         char endpoint[SERVER_TEXT];
@@ -148,7 +152,8 @@ static int append_drain(const char *path, struct drains *d, const struct drained
         return fflush(d->file) == 0 ? 0 : -errno;
 }
 
-/* Many drained one after the other, each answered, are not each a file with all of them. */
+/* Appending is preferred, so that draining many servers in a row does not rewrite the whole file for each of
+ * them. */
 int keep_drain(const char *path, struct drains *d, const struct drained *server, bool drain)
 {
         bool anew = d->lines >= 2 * d->count + LINES_SPARE;
@@ -217,5 +222,5 @@ void kept_services(const char *path, struct table *ret_table)
         *ret_table = (struct table){0};
         each_line(path, take_service, ret_table);
         if (!table_sort(ret_table, &twin))
-                table_free(ret_table); /* not our writing */
+                table_free(ret_table); /* keep_services() writes no duplicates, so distrust the file. */
 }

@@ -1,5 +1,6 @@
-/* keep.h - what the next daemon of this boot must know of a director: which services are its own, and which
- * servers are drained. Files of one line each, in the run directory, which is gone with the boot. */
+/* Saves the director state that must survive a restart of the daemon: which virtual services the director
+ * owns, and which servers are drained. The files have one entry per line. They are in the run directory, so
+ * they do not survive a reboot. */
 #pragma once
 
 #include "director/table.h"
@@ -10,7 +11,7 @@
 
 struct drained {
         struct ip ip;
-        uint16_t port; /* 0: whatever the port */
+        uint16_t port; /* 0 matches every port */
 
         /* The port was undrained although its whole address is drained. Such an entry follows the entry for
          * the address in the list. */
@@ -20,21 +21,24 @@ struct drained {
 struct drains {
         size_t count, room;
         struct drained *server;
-        size_t lines; /* of its file, which tells what was ordered: the last word on a server counts */
-        FILE *file;   /* open for more of them; NULL: not yet */
+        size_t lines; /* lines in the file, a log in which the last entry for a server wins */
+        FILE *file;   /* the file opened for appending, or NULL */
 };
 
-/* Empty is {0}. */
+/* Frees the list and resets it to {0}, the empty list. */
 void drains_free(struct drains *d);
-/* Undraining without a port undrains all of that address. 0; -ENOMEM; -ENOSPC when there are too many. */
+/* Adds a server to the list or removes it. Undraining with port 0 removes all entries for the address.
+ * Returns 0, -ENOMEM, or -ENOSPC if the list already has DRAINS_MAX entries. */
 int drains_set(struct drains *d, const struct ip *ip, uint16_t port, bool drain);
 
-/* 0 or a negative errno. What was just set, at the end of the file, or the file anew. */
+/* Saves a change that drains_set() has just made, by appending a line or by rewriting the file. Returns 0 or
+ * a negative errno. */
 int keep_drain(const char *path, struct drains *d, const struct drained *server, bool drain);
-int keep_services(const char *path, const struct table *t); /* the keys */
-/* What was kept; what cannot be read was not. */
+int keep_services(const char *path, const struct table *t); /* saves only the services' keys */
+/* These two functions load the saved state. An unreadable file yields an empty result, and invalid lines are
+ * skipped. */
 void kept_drains(const char *path, struct drains *ret_drains);
 void kept_services(const char *path, struct table *ret_table);
 
-/* As virtual_key_format() writes it. -EINVAL. */
+/* Parses the output of virtual_key_format(). Returns 0 or -EINVAL. */
 int virtual_key_parse(const char *text, struct virtual_key *ret_key);

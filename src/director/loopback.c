@@ -1,3 +1,4 @@
+/* Adds a virtual IP to the loopback interface, and manages the ARP sysctls that hide it. See loopback.h. */
 #include "director/loopback.h"
 
 #include "base/file.h"
@@ -19,7 +20,7 @@
 #define FOUND_MAX 64
 #define WORD_SIZE 192
 
-/* At least so much makes an interface quiet. */
+/* The minimum sysctl values that hide the address from ARP. */
 static const struct {
         const char *name;
         long least;
@@ -30,7 +31,7 @@ static const struct {
 
 struct user {
         char name[WORD_SIZE];
-        char scope[IFNAMSIZ]; /* "all", an interface, or "-": none is kept quiet */
+        char scope[IFNAMSIZ]; /* "all", an interface, or "-" if no sysctls are needed */
 };
 
 struct found {
@@ -45,7 +46,7 @@ struct kept {
         struct found found[FOUND_MAX];
 };
 
-/* --- what is kept: "user NAME SCOPE" and "found SCOPE SETTING VALUE", a line each --- */
+/* --- the state file, with lines "user NAME SCOPE" and "found SCOPE SETTING VALUE" --- */
 
 static void kept_line(struct kept *k, const char *line)
 {
@@ -110,7 +111,7 @@ static bool is_used(const struct kept *k, const char *scope)
         return false;
 }
 
-/* --- what makes an interface quiet --- */
+/* --- ARP sysctls --- */
 
 static const char *scope_of(const struct loopback *l)
 {
@@ -165,7 +166,8 @@ static bool is_noted(const struct kept *k, const char *scope, const char *name)
         return false;
 }
 
-/* Written down before it is changed: who comes after a crash finds what was there, not what we made of it. */
+/* Records the user and the original sysctl values. This must happen before the sysctls are changed, so that
+ * the original values can be restored after a crash. */
 static int note(struct kept *k, const struct loopback *l, char *why)
 {
         const char *scope = scope_of(l);
@@ -200,7 +202,8 @@ static int note(struct kept *k, const struct loopback *l, char *why)
         return fresh ? kept_write(l->keep, k) : 0;
 }
 
-/* 1 when something was changed. */
+/* Raises the ARP sysctls to their minimum values. Returns 1 if anything was changed, 0 if not, or a negative
+ * errno. */
 static int silence(const struct loopback *l, char *why)
 {
         const char *scope = scope_of(l);
@@ -224,8 +227,8 @@ static int silence(const struct loopback *l, char *why)
         return changed;
 }
 
-/* What nobody uses any more becomes as it was found. An interface that is gone has taken its settings along.
- */
+/* Restores the original values of the sysctls that no user needs anymore. If an interface has disappeared,
+ * there is nothing to restore for it. */
 static int restore(struct kept *k, char *why)
 {
         int error = 0;
@@ -277,7 +280,8 @@ static int address_add(struct netlink *n, const struct ip *ip)
         return netlink_address_set(n, &wanted);
 }
 
-/* 1 when it was added. */
+/* Adds the address to the loopback interface. Returns 1 if it was added, 0 if it was already there, or a
+ * negative errno. */
 static int address_ensure(const struct ip *ip)
 {
         struct netlink n;
@@ -307,7 +311,7 @@ static int address_drop(const struct ip *ip)
         return error == -EADDRNOTAVAIL ? 0 : error;
 }
 
-/* --- */
+/* --- public functions --- */
 
 int loopback_set(const struct loopback *l, char why[static LOOPBACK_WHY])
 {
@@ -349,7 +353,7 @@ int loopback_clear(const struct loopback *l, char why[static LOOPBACK_WHY])
 
         why[0] = '\0';
         if (!error && !u)
-                return 0; /* never set up; the address on lo, if there is one, is somebody else's */
+                return 0; /* This user was never set up, so any such address on lo is not ours. */
         if (!error)
                 error = address_drop(&l->ip);
         if (error) {

@@ -1,3 +1,4 @@
+/* Reads this machine's IP addresses with getifaddrs(). See own.h. */
 #include "director/own.h"
 
 #include <errno.h>

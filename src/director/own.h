@@ -1,4 +1,5 @@
-/* own.h - the addresses of this machine, but for those of loopback that every machine has. */
+/* The set of this machine's IP addresses, excluding the loopback addresses that every machine has. A director
+ * uses the set to recognize real servers that are the local machine. */
 #pragma once
 
 #include "base/ip.h"
@@ -6,13 +7,14 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* Empty is {0}. */
+/* {0} is the empty set. */
 struct own {
         size_t count;
         struct ip *ip; /* sorted */
 };
 
-/* As the kernel has them now, in the place of those before. 0 or a negative errno: nothing was changed. */
+/* Replaces the set with the kernel's current addresses. Returns 0, or a negative errno with the set
+ * unchanged. */
 int own_read(struct own *o);
 void own_free(struct own *o);
 bool own_has(const struct own *o, const struct ip *ip);

@@ -1,3 +1,4 @@
+/* Builds and searches the index of a plan's real servers. See places.h. */
 #include "director/places.h"
 
 #include <errno.h>
@@ -35,7 +36,7 @@ void places_free(struct places *p)
         *p = (struct places){0};
 }
 
-/* How many stand before the server. */
+/* Returns the number of entries that sort before `r`. */
 static size_t before(const struct places *p, const struct real_server *r)
 {
         size_t low = 0, high = p->count;

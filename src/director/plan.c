@@ -1,3 +1,5 @@
+/* Builds a director's plan from haven's configuration, and merges it with the services from ldirectord files
+ * (plan_files.c). */
 #include "director/plan.h"
 
 #include "base/text.h"
@@ -129,7 +131,7 @@ static const struct config_pool *find_pool(const struct config_director *d, cons
         return NULL;
 }
 
-/* All checks of all pools, server by server. */
+/* Adds the checks of all pools, ordered by pool and then by server. find_pool() relies on this order. */
 static int put_checks(const struct config_director *d, struct plan *to)
 {
         size_t count = 0;
@@ -252,7 +254,8 @@ static const char *place_of(const struct plan *p, const struct plan_service *s,
         return text;
 }
 
-/* What one file says, another or the configuration may say too. */
+/* Sorts the plan, and reports a service that is defined twice, in two files or in a file and haven's
+ * configuration. */
 static int find_twins(struct plan *p, char why[static PLAN_WHY])
 {
         const struct plan_service *one = plan_sort(p), *other = one ? one + 1 : NULL;
@@ -303,7 +306,7 @@ bool plan_fits_nft(const struct plan *p, char why[static PLAN_WHY])
         return true;
 }
 
-/* The checks get other numbers. */
+/* The servers' check indexes are adjusted to the checks' new positions. */
 int plan_append(struct plan *to, struct plan *from)
 {
         struct plan_service *service =
@@ -331,7 +334,7 @@ int plan_append(struct plan *to, struct plan *from)
         return 0;
 }
 
-/* Nothing is left but which files there are. */
+/* Frees everything in the plan except its list of files. */
 static void drop(struct plan *p)
 {
         struct plan files = {.file_count = p->file_count, .file = p->file};

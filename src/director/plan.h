@@ -1,7 +1,7 @@
-/* plan.h - what a director is asked to do, however that was written: virtual services with their real
- * servers, and the checks that say which of these work.
+/* A director's plan: the virtual services, their real servers, and the health checks of these servers. The
+ * plan has the same form whether it comes from haven's configuration or from ldirectord files.
  *
- * Plain data, built from the configuration, read by farm.c. Freed whole. */
+ * A plan is plain data that farm.c reads. plan_free() frees everything that it contains. */
 #pragma once
 
 #include "base/instant.h"
@@ -11,11 +11,11 @@
 #include <errno.h>
 #include <sys/stat.h>
 
-/* How a server takes part. */
+/* When a server is used. */
 enum plan_use {
-        USE_CHECKED, /* until its checks find it down; without checks, always */
-        USE_PROVEN,  /* once its checks have found it up; without checks, always */
-        USE_ALWAYS,  /* whatever its checks say */
+        USE_CHECKED, /* unless its checks find it down */
+        USE_PROVEN,  /* only after its checks have found it up; always if it has no checks */
+        USE_ALWAYS,  /* regardless of its checks */
         USE_NEVER,
 };
 
@@ -30,15 +30,15 @@ struct plan_server {
         struct real_server real; /* with its full weight */
         enum plan_use use;
         size_t check_count;
-        size_t *check;            /* indices into plan.check: all have to be content */
-        uint16_t own_port;        /* as it was written, where the table has another; 0: real.port is it */
-        struct plan_hooks *hooks; /* NULL: none. Only the first service that uses the pool has them */
+        size_t *check;            /* indexes into plan.check; all of these checks must pass */
+        uint16_t own_port;        /* configured port, which can differ from the table's; 0 means real.port */
+        struct plan_hooks *hooks; /* NULL if none; set only in the first service that uses the pool */
 };
 
-/* What becomes of a server that does not work. */
+/* What happens to a server that fails. */
 enum plan_failed {
-        FAILED_REMOVE,  /* out of the table: its connections end */
-        FAILED_QUIESCE, /* weight 0: no new connections */
+        FAILED_REMOVE,  /* removed from the table, which ends its connections */
+        FAILED_QUIESCE, /* weight 0, so it gets no new connections */
 };
 
 struct plan_service {
@@ -46,24 +46,25 @@ struct plan_service {
         size_t server_count;
         struct plan_server *server;
         bool has_fallback;
-        struct real_server fallback; /* who serves while too few servers work */
+        struct real_server fallback; /* used while too few servers are healthy */
         enum plan_failed failed;
-        span slow_start;      /* a server that works again gets its full weight after so long; 0: at once */
-        unsigned quorum;      /* so many working servers make the service up, */
-        unsigned quorum_down; /* and fewer than so many, at most quorum, make it down */
-        struct plan_hooks *hooks; /* NULL: none */
-        /* The rest is what ldirectord's files may ask for. */
-        char *fallback_command; /* NULL, or what a shell runs with `fallback_words` behind it, and before them
-                                   "start" when the service goes down, "stop" when it comes up */
-        char fallback_words[80]; /* "10.0.0.111:80 tcp" */
-        char *maintenance;       /* NULL, or a directory: the servers whose names files there have are down */
-        bool stays;              /* in the table when a director ends that is nobody's resource */
-        size_t file;             /* index into plan.file; SIZE_MAX: none */
-        size_t place;            /* which of that file's services it is */
-        int line;                /* of that file, or of the configuration */
+        span slow_start; /* time for a recovered server to reach its full weight; 0 disables slow start */
+        unsigned quorum; /* the service is up with at least this many healthy servers */
+        unsigned quorum_down;     /* the service is down with fewer than this many; at most `quorum` */
+        struct plan_hooks *hooks; /* NULL if none */
+        /* The remaining fields support ldirectord files. */
+        /* Shell command, or NULL. Its arguments are "start" when the service goes down or "stop" when it
+         * comes up, followed by `fallback_words`. */
+        char *fallback_command;
+        char fallback_words[80]; /* for example "10.0.0.111:80 tcp" */
+        char *maintenance;       /* directory whose file names list servers that are down, or NULL */
+        bool stays;              /* the service stays in the table when haven-ldirectord stops */
+        size_t file;             /* index into plan.file; SIZE_MAX for haven's configuration */
+        size_t place;            /* position among the services of that file */
+        int line;                /* line number in that file, or in haven's configuration */
 };
 
-/* As it was when its text was read. */
+/* A file's stat() data at the time when its contents were last read. */
 struct plan_file_state {
         bool known;
         dev_t device;
@@ -72,20 +73,22 @@ struct plan_file_state {
         struct timespec changed;
 };
 
-/* An ldirectord.cf that the plan was made from, or could not be. */
+/* An ldirectord.cf file that the plan refers to, whether or not it could be parsed. */
 struct plan_file {
         char *path;
-        bool read;       /* it is right: only then is known whether it asks for */
-        bool autoreload; /* being reread when it has changed */
-        uint32_t digest; /* of its text; 0: it could not be read */
-        char *text;      /* what was read, for who keeps it; NULL: longer than PLAN_TEXT_MAX, or taken */
-        bool changed;    /* when it was last looked at by plan_file_changed(), with */
-        uint32_t seen;   /* this digest, */
+        bool read;       /* the file was parsed successfully; otherwise `autoreload` is unreliable */
+        bool autoreload; /* the file asks to be reloaded when it changes */
+        uint32_t digest; /* digest of the contents; 0 if the file was unreadable */
+        /* The file's contents, for callers that save a copy. NULL if they exceed PLAN_TEXT_MAX or a caller
+         * has taken them. */
+        char *text;
+        bool changed;  /* last result of plan_file_changed() */
+        uint32_t seen; /* digest at the last call of plan_file_changed() */
         struct plan_file_state state;
 };
 
-/* A check of one server. It is known by its name, which stays when the plan changes: "farm 10.0.0.11:80
- * http". */
+/* Size of a check's name, such as "farm 10.0.0.11:80 http". A check probes one server, and its name
+ * identifies it across changes of the plan. */
 #define PLAN_NAME 128
 struct plan_check {
         char name[PLAN_NAME];
@@ -94,63 +97,72 @@ struct plan_check {
 
 struct plan {
         size_t service_count;
-        struct plan_service *service; /* by key */
+        struct plan_service *service; /* sorted by key */
         size_t check_count;
-        struct plan_check *check; /* shared by all servers that name it */
+        struct plan_check *check; /* several servers can refer to the same check */
         size_t file_count;
         struct plan_file *file;
 };
 
 void plan_free(struct plan *p);
-/* Puts the services into their order. NULL, or the first of two that are for the same; the other one follows
- * it. */
+/* Sorts the services by key. Returns NULL if all keys are unique, or else the first of two adjacent services
+ * with the same key. */
 const struct plan_service *plan_sort(struct plan *p);
-/* NULL: it is none of the plan's. */
+/* Returns the service with this key, or NULL. The plan must be sorted. */
 const struct plan_service *plan_find(const struct plan *p, const struct virtual_key *key);
-/* With the services of ldirectord's files, which are read. 0, or a negative errno with `why`: -ENOMEM, or
- * what is wrong with such files, a line each; then the plan has its files and nothing else, and is to be
- * freed too. */
+/* Size of the error message of the functions that build a plan. */
 #define PLAN_WHY 2048
+/* Builds a plan from the configuration and the ldirectord files that it names. Reads the files, and so can
+ * block. Returns 0, or a negative errno with a message in `why`, one line per faulty file. On failure, the
+ * plan contains only its list of files, and must still be freed. */
 int plan_from_config(const struct config_director *d, struct plan *ret_plan, char why[static PLAN_WHY]);
-/* The same where plan_put_files() has read the files before, with this `error` and `why`: reads nothing. `plan` is what
- * it has made of them, and becomes the whole. */
+/* Like plan_from_config(), but reads no files. `plan`, `error` and `why` are the results of an earlier
+ * plan_put_files(), and `plan` is completed in place. */
 int plan_join(const struct config_director *d, struct plan *plan, int error, char why[static PLAN_WHY]);
-/* Whether the nftables backend supports every service with all of its servers; if not, `why` names the first. */
+/* Returns whether the nftables backend supports every service with all of its servers. If not, `why`
+ * describes the first unsupported service. */
 bool plan_fits_nft(const struct plan *p, char why[static PLAN_WHY]);
-/* A plan that has nothing but the names of the files: they are to be read later. The answer is always this one. */
+/* The error for a plan whose ldirectord files have not been read yet. */
 #define PLAN_UNREAD (-EAGAIN)
+/* Builds a plan that contains only the names of the files, which are to be read later. Returns PLAN_UNREAD,
+ * or -ENOMEM. */
 int plan_unread(const struct config_director *d, struct plan *ret_plan, char why[static PLAN_WHY]);
-/* Takes the services and checks of `from`, which has no files. 0, or -ENOMEM: it still has them. */
+/* Moves the services and checks of `from`, which must have no files, to `to`. Returns 0, or -ENOMEM with
+ * `from` unchanged. */
 int plan_append(struct plan *to, struct plan *from);
 
-/* A plan that was made beside the loop, from the same configuration; config_director.made points to it. */
+/* A plan that a worker thread has built in advance from the same configuration. config_director.made points
+ * to it. */
 struct plan_made {
         bool taken;
         int error;
         char why[PLAN_WHY];
         struct plan plan;
 };
-/* That one if it is there, else as plan_from_config(). */
+/* Takes the prebuilt plan if there is one that has not been taken yet. Otherwise calls plan_from_config(). */
 int plan_take(const struct config_director *d, struct plan *ret_plan, char why[static PLAN_WHY]);
 
-/* --- ldirectord's files --- */
+/* --- ldirectord files --- */
 
-#define PLAN_FILE_MAX (8 << 20) /* bytes */
-#define PLAN_TEXT_MAX (1 << 20) /* of what a plan has along as text */
+#define PLAN_FILE_MAX (8 << 20) /* maximum file size in bytes */
+#define PLAN_TEXT_MAX (1 << 20) /* maximum size of plan_file.text */
 
 struct ldirectord_mistake;
-/* The text, which is the caller's to free, and its digest; or a negative errno with the mistake, and a digest
- * all the same, unless it is 0. Never waits for a pipe or a device. */
+/* Reads a file, and returns its contents, which the caller frees, and their digest. Returns 0, or a negative
+ * errno with `ret_mistake` set. The digest is set even if the contents are invalid, and is 0 if the file is
+ * unreadable. Never blocks on a pipe or a device. */
 int plan_file_text(const char *path, char **ret_text, uint32_t *ret_digest,
                    struct ldirectord_mistake *ret_mistake);
-/* The services of these files as well; NULL ends them, and may stand for none. Also of one that cannot be
- * taken a plan_file is there. 0, or a negative errno with `why` as above; -ENOENT: nothing else is wrong but
- * that some are missing. */
+/* Adds the services of the files in `paths`, a NULL-terminated array that can itself be NULL. Every file gets
+ * an entry in plan.file, even if it is faulty. Returns 0, or a negative errno with one line per faulty file
+ * in `why`. -ENOENT means that the only errors are missing files. */
 int plan_put_files(struct plan *to, char *const *paths, char why[static PLAN_WHY]);
-/* Names by this machine's own files; warnings go to the log, and name `path`. */
+/* Returns parser callbacks that resolve names locally, without DNS, and log warnings with the prefix `path`.
+ * `path` must outlive the result. */
 struct ldirectord_lookup plan_lookup(const char *path);
-/* Its text is another than the one that was read, and was so already when this was last asked: it is not half
- * written. */
+/* Returns whether the file's contents differ from those in the plan and are the same as at the previous call.
+ * The second condition avoids reloading a file that is still being written. */
 bool plan_file_changed(struct plan_file *f);
-/* A plan of these files alone, without their text. 0 or -ENOMEM; free it in any case. */
+/* Builds a plan that contains only copies of these file entries, without their text. Returns 0 or -ENOMEM.
+ * The plan must be freed even on failure. */
 int plan_copy_files(struct plan *ret_plan, const struct plan_file *file, size_t count);

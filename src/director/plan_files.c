@@ -1,4 +1,5 @@
-/* ldirectord's files: as they lie on the disk, and what of them goes into a plan. */
+/* Reads ldirectord files from disk, detects changes to them, and adds their services to a plan. These
+ * functions can block, so haven-core calls them in a worker thread during a reload. */
 #include "director/plan.h"
 
 #include "base/log.h"
@@ -17,9 +18,10 @@
 #include <time.h>
 #include <unistd.h>
 
-/* --- their text --- */
+/* --- file contents --- */
 
-/* What may be a pipe or a device is not waited for. A descriptor, or -errno. */
+/* Opens a regular file, without blocking if the path is a pipe or a device. Returns a descriptor or a
+ * negative errno. */
 static int open_regular(const char *path, struct stat *ret_stat, struct ldirectord_mistake *ret_mistake)
 {
         int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
@@ -39,7 +41,8 @@ static int open_regular(const char *path, struct stat *ret_stat, struct ldirecto
         return error ? error : -EINVAL;
 }
 
-/* As many bytes as it had when it was opened: one that grows meanwhile is read again soon. */
+/* Reads at most `size` bytes, the size of the file when it was opened. A file that grows in the meantime is
+ * detected as changed later. */
 static int read_bytes(int fd, size_t size, char **ret_bytes, size_t *ret_n)
 {
         char *bytes = malloc(size + 1);
@@ -59,7 +62,7 @@ static int read_bytes(int fd, size_t size, char **ret_bytes, size_t *ret_n)
         return 0;
 }
 
-/* FNV-1a; never 0. */
+/* Returns the FNV-1a hash of the bytes, but never 0. */
 static uint32_t digest_of(const char *bytes, size_t n)
 {
         uint32_t digest = 2166136261U;
@@ -96,8 +99,9 @@ int plan_file_text(const char *path, char **ret_text, uint32_t *ret_digest,
         return error;
 }
 
-/* A change within the same tick of the file system's clock leaves no trace: who has just been written to is
- * no known state. */
+/* Returns whether the file's ctime is old enough to be trusted. A second write within the same tick of the
+ * file system's clock would not change the ctime, so the stat() data of a recently written file is not
+ * cached. */
 static bool is_settled(const struct stat *st)
 {
         struct timespec now;
@@ -148,9 +152,10 @@ int plan_copy_files(struct plan *ret_plan, const struct plan_file *file, size_t 
         return ret_plan->file ? 0 : -ENOMEM;
 }
 
-/* --- names --- */
+/* --- name resolution --- */
 
-/* The machine's own file alone: to ask the network could take the core longer than a lease. */
+/* Resolves a host name using only /etc/hosts. A DNS query could block haven-core for longer than its cluster
+ * lease lasts. */
 static int find_host(void *user, const char *name, sa_family_t family, struct ip *ret_ip)
 {
         char line[1024], *rest;
@@ -170,7 +175,7 @@ static int find_host(void *user, const char *name, sa_family_t family, struct ip
         return found ? 0 : -ENOENT;
 }
 
-/* In any thread: a reload reads files beside the loop. */
+/* Resolves a port name. This must be thread-safe, because a reload reads the files in a worker thread. */
 static int find_port(void *user, const char *name, uint8_t protocol, uint16_t *ret_port)
 {
         const char *by = protocol == IPPROTO_UDP ? "udp" : protocol == IPPROTO_TCP ? "tcp" : NULL;
@@ -183,7 +188,8 @@ static int find_port(void *user, const char *name, uint8_t protocol, uint16_t *r
         return 0;
 }
 
-/* The log, and all else that is written to, is havend's own business. */
+/* Logs a parser warning. There is no `append` callback, because havend has its own log and does not write the
+ * files that ldirectord.cf names. */
 static void log_warn(void *user, int line, const char *text)
 {
         log_warning("director: %s:%d: %s", (const char *)user, line, text);
@@ -197,7 +203,7 @@ struct ldirectord_lookup plan_lookup(const char *path)
 
 /* --- plans --- */
 
-/* What is kept of a file, read or not. */
+/* Appends an entry for the file to the plan. Returns NULL if out of memory. */
 static struct plan_file *add_file(struct plan *to, const char *path)
 {
         struct plan_file *file = reallocarray(to->file, to->file_count + 1, sizeof(*file));
@@ -233,7 +239,7 @@ static int put_text(const char *text, const struct ldirectord_lookup *lookup, st
         return error;
 }
 
-/* 0, or a negative errno with the mistake. */
+/* Reads one file and adds its services to the plan. Returns 0, or a negative errno with `ret_mistake` set. */
 static int put_file(struct plan *to, const char *path, struct ldirectord_mistake *ret_mistake)
 {
         const struct ldirectord_lookup lookup = plan_lookup(path);
@@ -253,7 +259,7 @@ static int put_file(struct plan *to, const char *path, struct ldirectord_mistake
         return error;
 }
 
-/* One more line, if it has room. */
+/* Appends the error to `why` as a new line, if the line fits. */
 static void add_mistake(const char *path, const struct ldirectord_mistake *m, int error,
                         char why[static PLAN_WHY])
 {
@@ -277,7 +283,8 @@ int plan_put_files(struct plan *to, char *const *paths, char why[static PLAN_WHY
                 int error = put_file(to, *paths, &mistake);
                 if (error)
                         add_mistake(*paths, &mistake, error, why);
-                if (!worst || worst == -ENOENT) /* one that is missing may be there on another machine */
+                /* Any other error takes precedence, because a missing file might exist on another node. */
+                if (!worst || worst == -ENOENT)
                         worst = error ? error : worst;
         }
         return worst;

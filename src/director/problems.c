@@ -1,12 +1,13 @@
-/* The problems of a director: its virtual services and real servers while it is active, and its readiness otherwise. */
+/* Reports a director's problems to the cluster's problem list: failed virtual services and real servers while
+ * it is active, and failed readiness checks while it is on standby. */
 #include "director/director_inside.h"
 
 #include "base/text.h"
 
 #include <string.h>
 
-#define LISTED_MAX     16            /* virtual services, and real servers, that get a problem of their own */
-#define FIRST_CHECK_US span_s(30).us /* for servers that are used only after their first successful check */
+#define LISTED_MAX     16            /* maximum number of services, and of servers, reported individually */
+#define FIRST_CHECK_US span_s(30).us /* grace period for the first check of USE_PROVEN servers */
 
 static const struct problem_type virtual_service_down = {
         .code = "virtual-service-down",
@@ -49,7 +50,8 @@ struct server_list {
         size_t count;
 };
 
-/* "CHECK is down: REASON" for a server that has failed a check. False if the server has not. */
+/* Formats "CHECK is down: REASON" for a server that has failed a check. Returns false if the server has not
+ * failed one. */
 static bool describe_failure(const struct director *d, size_t service, size_t server,
                              char text[static PROBLEM_TEXT_SIZE])
 {
@@ -64,7 +66,8 @@ static bool describe_failure(const struct director *d, size_t service, size_t se
         return true;
 }
 
-/* A service that has nothing but a fallback server was configured that way. */
+/* Returns whether the service is down. A service that is configured with only a fallback server does not
+ * count as down. */
 static bool is_down(const struct director *d, size_t service)
 {
         const struct plan_service *p = &d->plan->service[service];
@@ -102,7 +105,8 @@ static bool is_listed(const struct server_list *listed, const struct real_server
         return false;
 }
 
-/* A server that belongs to several services is listed once. Returns false if the list is full. */
+/* Raises a problem for each failed server of the service. A server that belongs to several services is listed
+ * once. Returns false if the list is full. */
 static bool raise_servers_down(const struct director *d, size_t service, struct server_list *listed,
                                const struct problem_sink *to)
 {
@@ -125,7 +129,8 @@ static bool raise_servers_down(const struct director *d, size_t service, struct 
         return true;
 }
 
-/* The servers of a service that is down are part of that problem. */
+/* Raises the problems of all services and servers. The servers of a service that is down are not reported
+ * separately. */
 static void examine_farm(const struct director *d, const struct problem_sink *to)
 {
         struct problem_sink cluster = *to;
@@ -177,7 +182,8 @@ static bool would_not_forward(const struct director *d, instant now, char text[s
         return blocked;
 }
 
-/* A standby keeps its IPVS table in the kernel, which exercises IPVS. It has no nftables table, so that is only read. */
+/* Starts the readiness check. With IPVS, the preloaded table already proves that the kernel supports it. With
+ * nftables, a standby has no table, so the check only tests that haven-nft can read the ruleset. */
 static void start_probe(struct director *d, instant now)
 {
         char why[PLAN_WHY];

@@ -1,3 +1,4 @@
+/* Derives a standby node's table from the farm. standby.h explains the rules. */
 #include "director/standby.h"
 
 #include <errno.h>
@@ -9,7 +10,8 @@ const char *standing_name(enum standing standing)
         return names[standing];
 }
 
-/* Masquerading, the packets that come to it are addressed to itself. */
+/* Returns whether the server is this machine and receives packets that are addressed to the virtual IP. With
+ * NAT, the packets are addressed to the server itself, so they cannot be balanced twice. */
 static bool serves(const struct plan_server *s, standby_own_fn *own, const void *user)
 {
         return s->real.forward != FORWARD_MASQ && own(user, &s->real.ip);
@@ -23,7 +25,8 @@ enum standing standby_standing(const struct plan_service *p, standby_own_fn *own
         return p->service.key.mark == 0 && own(user, &p->service.key.ip) ? STANDING_OUT : STANDING_WHOLE;
 }
 
-/* Whether it works is for the active director to say, which sends the packets. */
+/* Adds this node as the service's only server, with a nonzero weight and no connection limits. Its health is
+ * ignored here, because the active director decides whether to send packets to it. */
 static int put_self(const struct plan_service *p, standby_own_fn *own, const void *user,
                     struct virtual_service *to)
 {

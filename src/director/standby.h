@@ -1,33 +1,36 @@
-/* standby.h - what of a director's table is in the kernel of a node that only stands by.
+/* Computes the part of a director's table that a standby node keeps in its kernel. This module performs no
+ * I/O.
  *
- * All of it, so that a takeover has nothing left to make, and that each connection that the active director
- * tells of is bound to its server at once: the kernel does that when it hears of it or never, and sends no
- * packet of a connection without a server into a tunnel (ip_vs_proc_conn(), __ip_vs_get_out_rt()).
+ * A standby normally has the whole table, for two reasons. A failover then has nothing left to set up. Also,
+ * the kernel can bind each synchronized connection to its real server, which it does only when it first
+ * receives the connection (ip_vs_proc_conn()). The packets of an unbound connection are not sent into a
+ * tunnel (__ip_vs_get_out_rt()).
  *
- * But a node that is itself a real server by direct routing or tunnel gets packets to the virtual address
- * from the active director, and would balance them once more: to and fro they would go. Of such a service it
- * has nobody but itself in the table. Whatever the scheduler, they stay, and the connections that it served
- * while it was active keep their server.
- *
- * Pure. */
+ * The exception is a node that is itself a real server with direct routing or tunneling. It receives packets
+ * for the virtual IP from the active director, and would balance them a second time, so they would loop
+ * between the nodes. For such a service, the node's table therefore lists only the node itself. The packets
+ * then stay on the node with any scheduler, and the connections that the node served while it was active keep
+ * their server. */
 #pragma once
 
 #include "director/farm.h"
 
 enum standing {
         STANDING_WHOLE,
-        STANDING_SELF, /* nobody but this node, which serves it */
-        STANDING_OUT,  /* nothing: the virtual address is this node's, for reasons that we do not know */
+        STANDING_SELF, /* only this node, which is a real server of the service */
+        STANDING_OUT,  /* omitted, because the virtual IP is on this node for an unknown reason */
 };
 
-/* Whether the address is this machine's, now or soon. Loopback addresses are everybody's: no. */
+/* Returns whether the address belongs to this machine, or soon will. Must return false for loopback
+ * addresses, which every machine has. */
 typedef bool standby_own_fn(const void *user, const struct ip *ip);
 
-const char *standing_name(enum standing standing); /* "whole", "self", "out" */
+const char *standing_name(enum standing standing); /* "whole", "self" or "out" */
 enum standing standby_standing(const struct plan_service *p, standby_own_fn *own, const void *user);
-/* As farm_service(), of a node that stands by. 0, -ENOENT when it is not to be there, or -ENOMEM. */
+/* Like farm_service(), but for a standby node. Returns 0, -ENOENT if the service must be omitted, or
+ * -ENOMEM. */
 int standby_service(const struct farm *f, size_t i, instant now, standby_own_fn *own, const void *user,
                     struct virtual_service *ret_service);
-/* All of it, sorted. 0, or -ENOMEM. */
+/* Computes the whole standby table, sorted. The caller frees it with table_free(). Returns 0 or -ENOMEM. */
 int standby_table(const struct farm *f, instant now, standby_own_fn *own, const void *user,
                   struct table *ret_table);

@@ -1,3 +1,5 @@
+/* Builds, sorts, searches and compares load balancing tables. See table.h; change.c computes the differences
+ * between tables. */
 #include "director/table.h"
 
 #include <errno.h>
@@ -51,7 +53,8 @@ static int compare_servers(const void *one, const void *two)
         return real_server_compare(one, two);
 }
 
-/* One more place in a growing array; NULL: no memory, and nothing changed. */
+/* Makes room for one more element, and returns the array. Returns NULL if out of memory, in which case the
+ * array is unchanged. */
 static void *grow(void *array, size_t *room, size_t count, size_t size)
 {
         size_t wanted = *room ? 2 * *room : 8;
@@ -163,7 +166,7 @@ struct real_server *service_server(const struct virtual_service *s, const struct
 
 bool service_same(const struct virtual_service *a, const struct virtual_service *b)
 {
-        /* the mask has a meaning with persistence only */
+        /* The mask matters only with persistence. */
         return !strcmp(a->scheduler, b->scheduler) && a->flags == b->flags &&
                a->persistence_s == b->persistence_s && (!a->persistence_s || a->mask_bits == b->mask_bits) &&
                !strcmp(a->retriever, b->retriever);

@@ -1,3 +1,4 @@
+/* Encodes and decodes the attributes of IPVS generic netlink messages (linux/ip_vs.h) for ipvs.c. */
 #include "director/ipvs/attributes.h"
 
 #include <arpa/inet.h>
@@ -5,7 +6,7 @@
 #include <linux/ip_vs.h>
 #include <string.h>
 
-#define ADDRESS_SIZE 16 /* union nf_inet_addr, whatever the family */
+#define ADDRESS_SIZE 16 /* size of union nf_inet_addr, for both address families */
 
 static const uint32_t forward_flag[] = {
         [FORWARD_MASQ] = IP_VS_CONN_F_MASQ,
@@ -45,7 +46,8 @@ void service_put_key(struct nlmsghdr *request, const struct virtual_key *key)
         mnl_attr_nest_end(request, nest);
 }
 
-/* IPv4: a mask in network order; IPv6: a number of bits (ip_vs_ctl.c). */
+/* Returns the persistence netmask in the kernel's format (ip_vs_ctl.c): a mask in network byte order for
+ * IPv4, and a prefix length for IPv6. */
 static uint32_t mask_of(const struct virtual_service *s)
 {
         if (s->key.family == AF_INET6)
@@ -124,10 +126,10 @@ void sync_put(struct nlmsghdr *request, enum sync_role role, const struct sync_d
         mnl_attr_nest_end(request, nest);
 }
 
-#define ATTRIBUTES 24 /* no set of them has as many */
+#define ATTRIBUTES 24 /* greater than any IPVS attribute type */
 
-/* The attributes in the one of type `type` of the message, by type; an unknown one is left out. False: not
- * there. */
+/* Stores the attributes that are nested in the message's attribute `type` in `by`, indexed by their types.
+ * Unknown types are skipped. Returns false if the message has no such attribute. */
 static bool open_nest(const struct nlmsghdr *message, uint16_t type,
                       const struct nlattr *by[static ATTRIBUTES])
 {
@@ -150,7 +152,7 @@ static bool open_nest(const struct nlmsghdr *message, uint16_t type,
         return found;
 }
 
-/* A number of whatever width it has; 0 when it is not there. */
+/* Returns the value of an integer attribute of any width, or 0 if the attribute is missing. */
 static uint64_t number(const struct nlattr *a)
 {
         if (!a)

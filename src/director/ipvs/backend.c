@@ -1,4 +1,5 @@
-/* The table in IPVS: read, compared and changed in portions, in the turns of the core's loop. */
+/* The director's IPVS backend (backend.h). It reads, compares and changes the kernel's table in small
+ * batches, one batch per iteration of the event loop. */
 #include "director/director_inside.h"
 
 #include "base/log.h"
@@ -10,9 +11,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define READ_AT_ONCE   16  /* services whose servers are read in one turn of the loop */
-#define MAKE_AT_ONCE   128 /* changes, likewise */
-#define FOLLOW_AT_ONCE 16  /* services that become others, likewise */
+#define READ_AT_ONCE   16  /* services whose servers are read per step */
+#define MAKE_AT_ONCE   128 /* changes that are applied per step */
+#define FOLLOW_AT_ONCE 16  /* changed services that are updated per step */
 
 /* --- changes --- */
 
@@ -21,7 +22,7 @@ static void on_refused(void *user, const struct change *c, int error)
         struct director *d = user;
         char what[CHANGE_TEXT], why[IPVS_WHY];
 
-        /* gone is gone, whoever did it */
+        /* Removing an entry that is already gone counts as success. */
         if ((c->kind == CHANGE_SERVER_REMOVE || c->kind == CHANGE_SERVICE_REMOVE) &&
             (error == -ESRCH || error == -ENOENT))
                 return;
@@ -30,7 +31,8 @@ static void on_refused(void *user, const struct change *c, int error)
                          ipvs_why(c, error, why));
 }
 
-/* The services of the plan become ours; what we had set up before stays ours until it is removed. */
+/* Records the plan's services as owned by this director. Services that the director set up earlier remain its
+ * own until they are removed. */
 static int claim(struct director *d)
 {
         const struct virtual_service *twin;
@@ -60,7 +62,8 @@ static void disclaim_all(struct director *d)
         keep_services(director_file(d, "services", path), &d->ipvs.mine);
 }
 
-/* The table is as it shall be: ours is what the plan has, and no more. */
+/* Gives up ownership of the services that are not in the plan, or of all services if the director keeps no
+ * table. Called once the kernel's table is up to date. */
 static void disclaim(struct director *d)
 {
         if (!d->active && !d->ready) {
@@ -90,7 +93,8 @@ static void tell_restored(struct director *d)
         d->setup.on_event(d->setup.user, DIRECTOR_EV_NOTE, text);
 }
 
-/* `seen` is what was there, counters included, if it was looked at; `actual` is what was wanted. */
+/* Records a successful update. The table that was read from the kernel, if any, becomes `seen` and provides
+ * the counters. The desired table becomes `actual`. */
 static void settle(struct director *d)
 {
         d->trouble[0] = '\0';
@@ -117,13 +121,13 @@ static void settle(struct director *d)
         d->standing = stands;
 }
 
-/* All changes have been sent. */
+/* Completes the task after all changes have been sent to the kernel. */
 static void made(struct director *d)
 {
         char text[sizeof(d->trouble)];
 
         if (d->ipvs.refused && d->ipvs.brief) {
-                director_begin(d, d->task); /* somebody has changed the table: it is read after all */
+                director_begin(d, d->task); /* The cached table was stale, so read the real one. */
                 return;
         }
         if (d->ipvs.refused) {
@@ -193,7 +197,8 @@ static bool plan_is_there(const struct director *d)
         return d->plan->service_count > 0;
 }
 
-/* What an earlier director has set up is kept up from now on. */
+/* Completes TASK_LOOK. If all of the plan's services are in the kernel, the director adopts them and becomes
+ * active. */
 static void looked(struct director *d)
 {
         if (!plan_is_there(d)) {
@@ -208,7 +213,7 @@ static void looked(struct director *d)
         d->setup.on_event(d->setup.user, DIRECTOR_EV_PRESENT, "");
 }
 
-/* What a core before us has set up. */
+/* Loads the list of services that a previous process set up. */
 static void remember(struct director *d)
 {
         char path[DIRECTOR_PATH];
@@ -234,7 +239,7 @@ static void read_services(struct director *d)
         d->ipvs.known = false;
         table_free(&d->actual);
         if (error == -ENOENT && !d->ipvs.kernel.socket) {
-                if (d->task == TASK_STOP) /* nothing of ours is in a table that is not there */
+                if (d->task == TASK_STOP) /* Without IPVS, there is nothing to remove. */
                         director_end(d, DIRECTOR_EV_STOPPED, "");
                 else
                         director_failed(
@@ -250,7 +255,7 @@ static void read_services(struct director *d)
         else if (d->task == TASK_LOOK)
                 looked(d);
         else if (d->task == TASK_STOP && !d->ready)
-                d->ipvs.phase = PHASE_COMPARE; /* services go with their servers */
+                d->ipvs.phase = PHASE_COMPARE; /* Removing a service also removes its servers. */
 }
 
 static void read_servers(struct director *d)
@@ -282,9 +287,13 @@ static void make_changes(struct director *d)
                 made(d);
 }
 
-/* Another order than before: all begins anew. Who stood by with the table need not read it before it serves;
- * it is read right after. Nor need who has another plan: what others have done to the table, the look finds
- * that is due anyway, or the kernel refuses a change because of it. */
+/* Resets the backend's state for a new task. In two cases, the task trusts the cached table instead of
+ * reading the kernel's:
+ *
+ * - A standby with a preloaded table is started. It serves clients first, and reads the table immediately
+ *   afterwards.
+ * - An active director gets a new plan. Outside changes are then detected by the periodic verification, or
+ *   when the kernel rejects a change because of them. */
 static void begin(struct director *d)
 {
         bool stood = d->task == TASK_START && d->standing;
@@ -319,9 +328,9 @@ static bool never_busy(const struct director *d)
         return false;
 }
 
-/* --- while active --- */
+/* --- incremental updates --- */
 
-/* What some services shall be, beside what they are. */
+/* A batch of services to update, each with its current and its desired state. */
 struct step {
         size_t count;
         struct {
@@ -330,7 +339,7 @@ struct step {
         struct changes changes;
 };
 
-/* One service shall be another than it is: one change, mostly. */
+/* Adds service `i` of the plan to the batch. This usually results in a single change. */
 static int add_step(struct director *d, size_t i, struct step *to)
 {
         struct virtual_service *actual = table_service(&d->actual, &d->plan->service[i].service.key);
@@ -345,7 +354,8 @@ static int add_step(struct director *d, size_t i, struct step *to)
         return changes_of_service(wanted, actual, &to->changes);
 }
 
-/* Now they are; or nobody knows, and the whole table is looked at, and mended. */
+/* Finishes a batch. On success, updates the cached table. On failure, the kernel's state is unknown, so
+ * schedules a verification that reads and repairs the whole table. */
 static void end_step(struct director *d, struct step *s, bool made)
 {
         if (made)
@@ -362,7 +372,7 @@ static void end_step(struct director *d, struct step *s, bool made)
         changes_free(&s->changes);
 }
 
-/* The changes of several services go to the kernel together. */
+/* Applies the farm's changes. The changes of several services are sent to the kernel together. */
 static void tend(struct director *d)
 {
         struct step s = {0};
@@ -391,9 +401,10 @@ static instant nothing_due(const struct director *d)
         return INSTANT_NEVER;
 }
 
-/* --- for people --- */
+/* --- status information --- */
 
-/* A copy of what is ours, with the servers read now, or as they were seen. */
+/* Copies the director's own services from `from`, and counts the others in `ret_foreign`. If `fresh` is set,
+ * the servers are read from the kernel; otherwise they are copied too. */
 static int copy_ours(struct director *d, const struct table *from, bool fresh, struct table *to,
                      size_t *ret_foreign)
 {
@@ -413,7 +424,8 @@ static int copy_ours(struct director *d, const struct table *from, bool fresh, s
         return error;
 }
 
-/* A large table takes long to read: that is the loop's business, and who asks in a while hears the news. */
+/* Implements director_read(). A large table takes too long to read here, so this function returns the cached
+ * copy and has the event loop refresh it. A later call then gets recent counters. */
 static int read_table(struct director *d, struct table *ret_table, size_t *ret_foreign, span *ret_age)
 {
         bool fresh = d->plan->service_count <= READ_AT_ONCE;
@@ -432,7 +444,7 @@ static int read_table(struct director *d, struct table *ret_table, size_t *ret_f
         return error;
 }
 
-/* --- the back end --- */
+/* --- backend interface --- */
 
 static void init(struct director *d)
 {
@@ -452,7 +464,8 @@ bool backend_ipvs_is_there(struct director *d)
         return d->ipvs.kernel.socket || ipvs_open(&d->ipvs.kernel) != -ENOENT;
 }
 
-/* Without IPVS that is tried again, and said, when the table is made. */
+/* Starts the backup sync daemon. If the kernel has no IPVS, the attempt to open it is repeated, and the error
+ * reported, when the table is set up. */
 static void stand_by(struct director *d)
 {
         struct table kept;
@@ -472,7 +485,7 @@ static void withdraw(struct director *d)
 
         d->ipvs.known = false;
         if (!d->ipvs.kernel.socket)
-                return; /* nothing of ours is in a table that is not there */
+                return; /* Without IPVS, there is nothing to remove. */
         remember(d);
         int error = changes_between(&none, &d->ipvs.mine, &d->ipvs.mine, false, &c);
         if (!error)

@@ -1,3 +1,4 @@
+/* Sends IPVS requests to the kernel over generic netlink, using libmnl. See ipvs.h. */
 #include "director/ipvs/ipvs.h"
 
 #include "director/ipvs/attributes.h"
@@ -10,9 +11,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define REPLY_SIZE   32768 /* libmnl's advice for dumps; larger is fewer calls */
-#define REQUEST_SIZE 512   /* the largest, a service with all it can have, takes 200 */
-/* Refusals of all requests of one portion must fit the socket's buffer, or the kernel drops answers. */
+#define REPLY_SIZE   32768 /* libmnl's recommended size for dumps; reduces system calls */
+#define REQUEST_SIZE 512   /* the largest request, a service with all options, takes 200 bytes */
+/* Maximum number of requests per batch. The error replies to a whole batch must fit in the socket's receive
+ * buffer, or the kernel drops replies. */
 #define PORTION 128
 
 static struct nlmsghdr *begin(struct ipvs *k, void *buffer, uint16_t type, uint8_t command, uint16_t flags)
@@ -28,7 +30,8 @@ static struct nlmsghdr *begin(struct ipvs *k, void *buffer, uint16_t type, uint8
         return request;
 }
 
-/* Until the acknowledgement or the end of the dump. */
+/* Sends a request, and passes the replies to `on_message` until the acknowledgment or the end of the dump
+ * arrives. */
 static int run(struct ipvs *k, const struct nlmsghdr *request, mnl_cb_t on_message, void *user)
 {
         char reply[REPLY_SIZE];
@@ -46,7 +49,7 @@ static int run(struct ipvs *k, const struct nlmsghdr *request, mnl_cb_t on_messa
                         return -errno;
                 r = mnl_cb_run(reply, (size_t)size, request->nlmsg_seq, k->port, on_message, user);
                 if (r == MNL_CB_ERROR && errno == EPROTO)
-                        r = MNL_CB_OK; /* an answer to an earlier request that was given up */
+                        r = MNL_CB_OK; /* Skip a reply to an earlier, abandoned request. */
         } while (r > MNL_CB_STOP);
         return r == MNL_CB_ERROR ? -errno : 0;
 }
@@ -73,7 +76,8 @@ int ipvs_open(struct ipvs *k)
         if (mnl_socket_bind(k->socket, 0, MNL_SOCKET_AUTOPID) == -1)
                 error = -errno;
         if (!error) {
-                /* best effort: an old kernel sends every refused request back, whole */
+                /* Keep error replies short. This is best effort: an old kernel always echoes the whole
+                 * rejected request. */
                 mnl_socket_setsockopt(k->socket, NETLINK_CAP_ACK, &on, sizeof(on));
                 k->port = mnl_socket_get_portid(k->socket);
                 struct nlmsghdr *request = begin(k, buffer, GENL_ID_CTRL, CTRL_CMD_GETFAMILY, NLM_F_ACK);
@@ -100,7 +104,7 @@ static int on_service(const struct nlmsghdr *message, void *user)
         struct virtual_service s;
 
         if (!service_get(message, &s))
-                return MNL_CB_OK; /* of a family that we do not know */
+                return MNL_CB_OK; /* Skip a service of an unknown address family. */
         if (table_add(t, &s))
                 return MNL_CB_OK;
         errno = ENOMEM;
@@ -116,7 +120,7 @@ int ipvs_read_services(struct ipvs *k, struct table *ret_table)
         *ret_table = (struct table){0};
         error = run(k, begin(k, buffer, k->family, IPVS_CMD_GET_SERVICE, NLM_F_DUMP), on_service, ret_table);
         if (!error && !table_sort(ret_table, &twin))
-                error = -EINTR; /* changed while it was read */
+                error = -EINTR; /* A duplicate means that the table changed during the dump. */
         if (error)
                 table_free(ret_table);
         return error;
@@ -131,7 +135,7 @@ static int on_server(const struct nlmsghdr *message, void *user)
                 return MNL_CB_OK;
         uint16_t port = r.port;
         if (service_add(s, &r) == 0) {
-                s->server[s->count - 1].port = port; /* as it is, whatever we would make of it */
+                s->server[s->count - 1].port = port; /* Undo any port adjustment by service_add(). */
                 return MNL_CB_OK;
         }
         errno = ENOMEM;
@@ -194,9 +198,9 @@ static void put_change(struct nlmsghdr *request, const struct change *c)
         }
 }
 
-/* Begins what is sent last: a request for nothing but an answer. The kernel says nothing of a request that
- * ended in EINTR (netlink_rcv_skb), as the end of a sync daemon does that has not run yet; without this one
- * we would wait. */
+/* Writes the last request of a batch, a no-op that only asks for an acknowledgment. The kernel sends no reply
+ * to a request that fails with EINTR (netlink_rcv_skb()), for example a request to stop a sync daemon that
+ * has not run yet. Without the no-op, the caller would wait forever. */
 static void put_end(struct ipvs *k, void *buffer)
 {
         struct nlmsghdr *end = mnl_nlmsg_put_header(buffer);
@@ -208,8 +212,8 @@ static void put_end(struct ipvs *k, void *buffer)
 
 typedef void error_fn(void *user, size_t i, int error);
 
-/* Sends requests whose numbers run from `first` on; the one after the `count`-th is the end. Tells which of
- * them were refused. */
+/* Sends a batch of `count` requests with consecutive sequence numbers from `first`, followed by the no-op
+ * from put_end(). Calls `on_error` with the index of each rejected request. */
 static int exchange(struct ipvs *k, struct mnl_nlmsg_batch *batch, uint32_t first, size_t count,
                     error_fn *on_error, void *user)
 {
@@ -230,7 +234,7 @@ static int exchange(struct ipvs *k, struct mnl_nlmsg_batch *batch, uint32_t firs
                         const struct nlmsgerr *answer = mnl_nlmsg_get_payload(m);
                         uint32_t i = m->nlmsg_seq - first;
                         if (m->nlmsg_type != NLMSG_ERROR || i > count)
-                                continue; /* left of an earlier request that was given up */
+                                continue; /* Skip leftovers of an earlier, abandoned request. */
                         ended |= i == count;
                         if (i < count && answer->error)
                                 on_error(user, i, answer->error);
@@ -252,7 +256,7 @@ static void on_refusal(void *user, size_t i, int error)
         p->on_refused(p->user, &p->change[i], error);
 }
 
-/* All in one send; requests that the kernel takes are not answered. */
+/* Sends `count` changes in one system call. The kernel replies only to those that it rejects. */
 static int make_portion(struct ipvs *k, struct portion *p, size_t count)
 {
         char requests[(PORTION + 1) * REQUEST_SIZE];

@@ -1,3 +1,4 @@
+/* Writes the IPVS sysctls for the director's IPVS backend. See settings.h. */
 #include "director/ipvs/settings.h"
 
 #include "base/file.h"
@@ -21,8 +22,9 @@ void ipvs_set(const char *name, const char *value, const char *consequence)
                         path, value, strerror(errno), consequence);
 }
 
-/* By a hash of the client, who takes over finds the server that the client has, told of it or not; if only
- * the kernel takes a packet in the midst of a connection for a reason to look. */
+/* Enables `sloppy_tcp` and `sloppy_sctp` if a service selects its servers by a hash of the client. After a
+ * failover, the hash yields the client's server even for a connection that was never synchronized. This works
+ * only if the kernel schedules packets from the middle of a connection, which these sysctls allow. */
 static void take_up(const struct director *d)
 {
         bool hashed = false;
@@ -37,8 +39,8 @@ static void take_up(const struct director *d)
         ipvs_set("sloppy_sctp", "1", "a failover can break established SCTP connections");
 }
 
-/* The settings last as long as the module and the namespace do: another one of these begins with the kernel's
- * own. */
+/* Formats an identifier for the loaded IPVS module and the network namespace. The sysctls last only as long
+ * as both do: a reloaded module or a new namespace begins with the kernel's defaults. */
 static void name_settings(char text[static 64])
 {
         struct stat module = {0}, space = {0};
@@ -53,8 +55,8 @@ static void name_settings(char text[static 64])
                  (unsigned long long)space.st_ino);
 }
 
-/* IPVS remembers who a client was sent to, and by itself goes on sending it there when that server has left
- * the table, or gets nothing new. Set once: who wants it otherwise says so to the kernel, and is heard. */
+/* Makes IPVS reassign clients whose server was removed or has weight 0. By default, IPVS keeps sending them
+ * to that server. The sysctls are set only once, so that an administrator can change them afterwards. */
 static void let_go_of_clients(const struct director *d)
 {
         char path[DIRECTOR_PATH], now[64], before[64] = "";

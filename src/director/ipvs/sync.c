@@ -1,3 +1,4 @@
+/* Starts and stops the IPVS sync daemons for the director's IPVS backend. */
 #include "director/ipvs/sync.h"
 
 #include "base/log.h"
@@ -8,9 +9,10 @@
 #include <stdio.h>
 #include <string.h>
 
-/* The kernel tells of a connection with its third packet, and that is by counting: one packet twice, and it
- * is the 53rd. So that the youngest survive too, each is told of once it is made, once more soon after, since
- * multicast may be lost, and then every ten seconds while it is in use (ip_vs_sync_conn_needed()). */
+/* Configures when the kernel synchronizes a connection (ip_vs_sync_conn_needed()). By default, this happens
+ * at exactly the 3rd packet, so one retransmission can postpone it to the 53rd. To protect new connections
+ * too, synchronize each one when it is established, again soon afterwards because multicast packets can be
+ * lost, and then every ten seconds while it is in use. */
 static void set_when_told(void)
 {
         const char *consequence = "a failover can break recently opened connections";

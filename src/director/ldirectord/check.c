@@ -1,3 +1,5 @@
+/* Translates ldirectord's `checktype`, `service`, `request` and related directives into haven's health
+ * checks. See check.h. */
 #include "director/ldirectord/check.h"
 
 #include "base/perl.h"
@@ -14,12 +16,13 @@
 #include <string.h>
 #include <unistd.h>
 
-/* What becomes of each service. Those without a maker are connected to, and that is all. */
 struct making;
 typedef int maker(const struct making *m, struct config_check *c);
 static maker make_http, make_proxy, make_login, make_ftp, make_ldap, make_nntp, make_simple, make_dns,
         make_sip, make_radius, make_sql;
 
+/* Maps each value of ldirectord's `service` directive to a check type and a function that fills in the check.
+ * A service without such a function gets only a connect check. */
 static const struct {
         const char *service;
         enum check_kind kind;
@@ -53,12 +56,12 @@ static const struct {
 struct making {
         const struct ldirectord_service *f;
         const struct ldirectord_server *s;
-        size_t row; /* of `services` */
+        size_t row; /* index into `services` */
         struct ldirectord_tried *tried;
         struct ldirectord_mistake *mistake;
 };
 
-/* In that line of the section, or of the server, which comes first. */
+/* Records an error at `line`, or at the server's line if `line` is 0. Returns -EINVAL. */
 static int wrong(const struct making *m, int line, const char *text)
 {
         m->mistake->line = line ? line : m->s->line;
@@ -66,7 +69,7 @@ static int wrong(const struct making *m, int line, const char *text)
         return -EINVAL;
 }
 
-/* Where a check looks. */
+/* Returns the port that the check probes. */
 static uint16_t check_port(const struct making *m)
 {
         if (m->f->checkport)
@@ -90,13 +93,14 @@ static const char *receive_of(const struct making *m)
 
 static int set_text(char **field, const char *text)
 {
-        free(*field); /* a default */
+        free(*field); /* The field might hold a default value. */
         *field = text && text[0] ? strdup(text) : NULL;
         return text && text[0] && !*field ? -ENOMEM : 0;
 }
 
-/* Plain words are the same to Perl and to regex(7); all else is left to Perl's rules. `frame` has a %s for
- * the expression. */
+/* Sets `field` to the Perl regular expression `perl`, inserted at the %s in `frame`. Plain text means the
+ * same in Perl and in regex(7), so it is stored as is. Anything else is marked as a Perl expression and
+ * validated. */
 static int set_pattern(const struct making *m, char **field, const char *frame, const char *perl)
 {
         bool plain = strcmp(frame, "%s") == 0 && perl[strcspn(perl, "\\^$.[]|()?*+{}")] == '\0';
@@ -125,7 +129,8 @@ static int set_pattern(const struct making *m, char **field, const char *frame, 
         return wrong(m, m->s->receive ? 0 : m->f->receive_line, text);
 }
 
-/* What may not stand in a url becomes %XX, as in Perl's. NULL: no memory. */
+/* Percent-encodes the characters that are not allowed in a URL, as Perl does. Returns an allocated string, or
+ * NULL if out of memory. */
 static char *escape(const char *url)
 {
         char *text = malloc(3 * strlen(url) + 1), *to = text;
@@ -140,7 +145,8 @@ static char *escape(const char *url)
         return text;
 }
 
-/* "http://10.0.0.11:8080/index.html", or the request, if that is a url itself. */
+/* Builds the URL of an HTTP check, such as "http://10.0.0.11:8080/index.html". If the server's own request is
+ * already a URL, that URL is used. */
 static int set_url(const struct making *m, char **field)
 {
         char scheme[24], endpoint[SERVER_TEXT], *request = escape(request_of(m));
@@ -171,8 +177,8 @@ static int make_http(const struct making *m, struct config_check *c)
         return error;
 }
 
-/* The whole url is asked of the server, in one request of the old kind: the answer ends with the connection.
- */
+/* Builds an http_proxy check. The check requests the full URL with HTTP/1.0, so the response ends when the
+ * connection closes. */
 static int make_proxy(const struct making *m, struct config_check *c)
 {
         char *url = escape(request_of(m) + (request_of(m)[0] == '/'));
@@ -200,11 +206,11 @@ static int set_login(const struct making *m, struct config_check *c)
 static int make_login(const struct making *m, struct config_check *c)
 {
         if (c->kind == CHECK_SMTP)
-                return 0; /* it is only greeted */
+                return 0; /* An SMTP check does not log in. */
         return set_login(m, c);
 }
 
-/* A file that is not named is not fetched. */
+/* Builds an FTP check. The check fetches a file only if `request` names one. */
 static int make_ftp(const struct making *m, struct config_check *c)
 {
         int error = set_login(m, c);
@@ -235,7 +241,8 @@ static int make_simple(const struct making *m, struct config_check *c)
 
         if (error || !receive_of(m)[0])
                 return error ? error : set_text(&c->tcp.expect, "^");
-        return set_pattern(m, &c->tcp.expect, "(?m:%s)", receive_of(m)); /* ldirectord looks at each line */
+        /* Ldirectord matches each line separately. */
+        return set_pattern(m, &c->tcp.expect, "(?m:%s)", receive_of(m));
 }
 
 static int make_dns(const struct making *m, struct config_check *c)
@@ -243,7 +250,7 @@ static int make_dns(const struct making *m, struct config_check *c)
         struct ip address;
         int error = set_text(&c->dns.name, request_of(m) + 1);
 
-        /* an address can be compared, an expression cannot */
+        /* The DNS check can compare the answer with an address, but not with a regular expression. */
         if (error || ip_parse(receive_of(m), &address) < 0)
                 return error;
         c->dns.type = address.family == AF_INET6 ? DNS_AAAA : DNS_A;
@@ -262,7 +269,7 @@ static int make_sql(const struct making *m, struct config_check *c)
         return error ? error : set_text(&c->sql.query, request_of(m) + 1);
 }
 
-/* Who nobody has named is ldirectord, as with `service = sip` in a section. */
+/* Builds a SIP check. Without `login`, the user is "ldirectord", as with `service = sip` in ldirectord. */
 static int make_sip(const struct making *m, struct config_check *c)
 {
         char host[HOST_NAME_MAX + 1] = "";
@@ -278,7 +285,8 @@ static int make_sip(const struct making *m, struct config_check *c)
         return n == -1 ? -ENOMEM : 0;
 }
 
-/* Its client gives up after the one time, an alarm ends it after the other. */
+/* Builds a RADIUS check. In ldirectord, the RADIUS client gives up after `checktimeout` and an alarm ends the
+ * check after `negotiatetimeout`, so the shorter timeout applies. */
 static int make_radius(const struct making *m, struct config_check *c)
 {
         int error = set_text(&c->radius.user, m->f->login);
@@ -289,7 +297,8 @@ static int make_radius(const struct making *m, struct config_check *c)
         return error ? error : set_text(&c->radius.secret, m->f->secret);
 }
 
-/* The program of an external check: found in the usual places, if it has no path. */
+/* Returns the allocated path of an external check's program. A name without a slash is searched for in the
+ * standard directories. */
 static char *find_program(const char *name)
 {
         static const char *const places[] = {"/usr/local/sbin", "/usr/local/bin", "/usr/sbin",
@@ -308,7 +317,8 @@ static char *find_program(const char *name)
         return path;
 }
 
-/* CMD VADDR VPORT RADDR RPORT; for a mark the first two are MARK and 0. */
+/* Builds the command line CMD VADDR VPORT RADDR RPORT. For a firewall mark, VADDR is the mark and VPORT is
+ * 0. */
 static int make_external(const struct making *m, struct config_check *c)
 {
         const struct ldirectord_service *f = m->f;
@@ -337,7 +347,8 @@ static int make_external(const struct making *m, struct config_check *c)
         return all ? 0 : -ENOMEM;
 }
 
-/* In seconds: one success, and so many failures. */
+/* Sets the interval and the timeout, which are given in seconds. One success marks a server up, and
+ * `failurecount` failures mark it down. */
 static void set_rhythm(const struct making *m, unsigned interval_s, unsigned limit_s, struct config_check *c)
 {
         unsigned fall = m->f->common.failurecount;
@@ -353,11 +364,11 @@ static void set_ping(const struct making *m, struct config_check *c)
         int count = (int)(m->f->common.checkcount > 20 ? 20 : m->f->common.checkcount);
 
         c->icmp.packets = count;
-        c->icmp.loss_max = count > 1 ? 99 : 0; /* one answer is enough */
+        c->icmp.loss_max = count > 1 ? 99 : 0; /* One reply is enough. */
         c->timeout = span_times(c->timeout, count);
 }
 
-/* A connection; of what has none, a ping. */
+/* Initializes a TCP connect check, or a ping check for `checktype = ping` and for UDP services. */
 static void begin_connect(const struct making *m, unsigned interval_s, struct config_check *c)
 {
         bool ping = m->f->checktype == LD_PING || m->f->protocol == IPPROTO_UDP;
@@ -368,7 +379,8 @@ static void begin_connect(const struct making *m, unsigned interval_s, struct co
                 set_ping(m, c);
 }
 
-/* Why a service cannot be asked by what the file says of it, and is only connected to. NULL: it can. */
+/* Returns why the negotiate check must be replaced by a connect or ping check, or NULL if it can be
+ * performed. */
 static const char *not_asked(const struct ldirectord_service *f, const char *request, size_t row)
 {
         if (services[row].make == make_dns && (!request || !request[0] || !request[1]))
@@ -402,7 +414,7 @@ static size_t row_of(const struct ldirectord_service *f)
         return row;
 }
 
-/* Whom it speaks to, and whether the checker would take it. */
+/* Sets the check's target address, port and name, and verifies that haven-checker would accept the check. */
 static int finish(const struct making *m, size_t i, struct config_check *c)
 {
         bool alike = !m->s->request && !m->s->receive && c->kind != CHECK_COMMAND;
@@ -457,7 +469,7 @@ int ldirectord_checks(const struct ldirectord_service *f, const struct ldirector
                 if (known)
                         error = make_negotiate(&m, interval, &to[(*ret_count)++]);
                 break;
-        case LD_COMBINED: /* so many connections, then a question */
+        case LD_COMBINED: /* N connect checks, then one negotiate check */
                 begin_connect(&m, interval, &to[(*ret_count)++]);
                 if (known)
                         error = make_negotiate(&m, interval * rounds, &to[(*ret_count)++]);

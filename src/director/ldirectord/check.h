@@ -1,21 +1,24 @@
-/* check.h - the checks that a service of an ldirectord.cf asks for, as haven's own. */
+/* Converts the health checks of a service in an ldirectord.cf file to haven's health checks. Used by
+ * ldirectord_plan(). */
 #pragma once
 
 #include "director/ldirectord/ldirectord.h"
 #include "director/plan.h"
 
-#define LDIRECTORD_CHECKS 2 /* of one server: what is asked of it, and a connection in between */
+#define LDIRECTORD_CHECKS 2 /* maximum per server: a connect check and a negotiate check */
 
-/* What was found good of a service's checks already: its servers differ by their addresses, mostly. All zero
- * for the first one. */
+/* Remembers which of a service's checks have already been validated. Most servers of a service differ only in
+ * their addresses, so the validation need not be repeated. Must be zeroed before the first server of each
+ * service. */
 struct ldirectord_tried {
-        size_t url[LDIRECTORD_CHECKS]; /* the length of the longest; 1 for a check that has none */
+        size_t url[LDIRECTORD_CHECKS]; /* length of the longest validated URL; 1 for a check without a URL */
 };
 
-/* The checks of server `s` into `to`, which is all zero and to be freed in either case. `ret_count` 0: none
- * is needed, the server is always up. 0; -EINVAL with the mistake; -ENOMEM. */
+/* Builds the health checks for server `s` of service `f`. `to` must be zeroed, and the caller frees its
+ * elements even on failure. A count of 0 means that the server is not checked. Returns 0, -EINVAL with
+ * `ret_mistake` set, or -ENOMEM. */
 int ldirectord_checks(const struct ldirectord_service *f, const struct ldirectord_server *s,
                       struct ldirectord_tried *tried, struct config_check to[static LDIRECTORD_CHECKS],
                       size_t *ret_count, struct ldirectord_mistake *ret_mistake);
-/* "" or what of its check is not taken over. */
+/* Returns a description of the part of the service's check that haven cannot perform, or "". */
 const char *ldirectord_check_lack(const struct ldirectord_service *f);

@@ -1,3 +1,4 @@
+/* Frees a parsed ldirectord.cf file. */
 #include "base/text.h"
 #include "director/ldirectord/ldirectord.h"
 

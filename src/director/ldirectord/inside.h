@@ -1,28 +1,27 @@
-/* inside.h - what the reader of ldirectord.cf is made of; for ldirectord.c and take.c
- * only.
+/* Internal declarations of the ldirectord.cf parser, shared by these files:
  *
- * ldirectord.c       lines and sections, and what is known once the file has been read
- * take.c             the words, and what each takes for a value
- * take_section.c     those with a form of their own, in sections
- */
+ * ldirectord.c     lines and sections, and the defaults that are applied at the end of the file
+ * take.c           the table of keywords, and the parsers for their values
+ * take_section.c   keywords that have their own syntax and occur only in a service's section */
 #pragma once
 
 #include "director/ldirectord/server.h"
 
-/* Where a word may stand. */
+/* Flags for where a keyword is allowed: globally, or in a service's section. */
 #define FILE_WIDE  1U
 #define IN_SERVICE 2U
 
+/* The syntax of a keyword's value. FORM_WRONG marks an obsolete keyword that is always rejected. */
 enum form {
-        FORM_NUMBER,   /* the first digits */
-        FORM_POSITIVE, /* likewise, and not 0 */
-        FORM_YES,      /* yes or no, and nothing else */
+        FORM_NUMBER,   /* the first run of digits in the value */
+        FORM_POSITIVE, /* like FORM_NUMBER, but not 0 */
+        FORM_YES,      /* exactly "yes" or "no" */
         FORM_QUOTED,
-        FORM_QUOTED_OR_EMPTY, /* "" says that there is none */
+        FORM_QUOTED_OR_EMPTY, /* "" clears the setting */
         FORM_MAYBE_QUOTED,
         FORM_TEXT,
         FORM_TEXT_OR_EMPTY,
-        FORM_OWN, /* see take_own() */
+        FORM_OWN, /* special syntax; see take_own() */
         FORM_WRONG,
 };
 
@@ -30,8 +29,8 @@ struct word {
         const char *name;
         unsigned where;
         enum form form;
-        size_t in_file;    /* of the field in struct ldirectord_file */
-        size_t in_service; /* in struct ldirectord_service */
+        size_t in_file;    /* offset of the field in struct ldirectord_file */
+        size_t in_service; /* offset of the field in struct ldirectord_service */
 };
 
 extern const struct word ldirectord_words[];
@@ -39,34 +38,39 @@ extern const size_t ldirectord_word_count;
 
 struct reading {
         struct ldirectord_file *file;
-        size_t room;  /* for its services, */
-        size_t *slot; /* which are found here by what they are for: their place and 1 */
-        size_t slots; /* a power of two */
+        size_t room;  /* capacity of file->service */
+        size_t *slot; /* hash table of services by key; holds index + 1, or 0 if empty */
+        size_t slots; /* size of `slot`, a power of two */
         const struct ldirectord_lookup *lookup;
-        struct ldirectord_service *service; /* the section that is open; NULL: none */
-        char port[32];                      /* of it, as it was written, */
-        char *fallback;                     /* and its fallback: names of ports need the protocol */
+        struct ldirectord_service *service; /* the open section, or NULL */
+        /* The open section's port as written. A port name can be resolved only once the protocol is known. */
+        char port[32];
+        char *fallback; /* the open section's fallback as written, for the same reason */
         int fallback_line;
         int line;
-        bool blank_behind; /* something stood at its end that cannot be seen */
-        bool returns;      /* so does, in some line, what Windows ends a line with */
+        bool blank_behind; /* the current line had trailing whitespace */
+        bool returns;      /* a line ending in CRLF has been seen */
         struct ldirectord_mistake *mistake;
 };
 
-/* The mistake, of the line that is read. -EINVAL. */
+/* Records an error for the current line. Returns -EINVAL. */
 int ldirectord_wrong(struct reading *r, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void ldirectord_warn(const struct reading *r, const char *format, ...) __attribute__((format(printf, 2, 3)));
-/* The fallback of the section that is open, now that its protocol is known. 0, or -EINVAL with the mistake.
- */
+/* Parses the fallback of the open section, once the section's protocol is known. Returns 0, or -EINVAL with
+ * `r->mistake` set. */
 int ldirectord_end_fallback(struct reading *r);
-/* The value of that word, for the section that is open, or the file. 0; -EINVAL with the mistake; -ENOMEM. */
+/* Parses the value of keyword `w` into the open section, or into the global settings if no section is open.
+ * Returns 0, -EINVAL with `r->mistake` set, or -ENOMEM. */
 int ldirectord_take(struct reading *r, const struct word *w, const char *value);
 int ldirectord_take_in_section(struct reading *r, const struct word *w, const char *value);
-/* Inside virtual6 the words have a 6, elsewhere none. 0, or -EINVAL with the mistake. */
+/* Checks that the keyword ends in "6" in a virtual6 section, and does not in a virtual section. Returns 0, or
+ * -EINVAL with `r->mistake` set. */
 int ldirectord_right_family(struct reading *r, const struct word *w);
-/* From the first '"' to the last. */
+/* Finds the text between the leading '"' and the last '"' of `value`. Returns false if the value is not
+ * quoted. */
 bool ldirectord_in_quotes(const char *value, const char **ret_text, size_t *ret_n);
-/* A copy, instead of what was there. 0, or -ENOMEM. */
+/* Replaces `*field` with a copy of the first `n` bytes of `text`. Returns 0 or -ENOMEM. */
 int ldirectord_keep(char **field, const char *text, size_t n);
-/* As what an address on this line is read; `why` of WHY_SIZE. */
+/* Returns the context for parsing an address on the current line. `why` is a buffer of WHY_SIZE bytes for the
+ * error message. */
 struct ldirectord_place ldirectord_place_of(const struct reading *r, char *why);

@@ -1,3 +1,5 @@
+/* Splits an ldirectord.cf file into lines and sections, detects duplicate services, and applies the global
+ * defaults. The values are parsed in take.c. */
 #include "director/ldirectord/inside.h"
 
 #include "base/text.h"
@@ -24,7 +26,8 @@ static const struct {
         {3128, "http_proxy"}, {3306, "mysql"}, {5060, "sip"}, {5432, "pgsql"},
 };
 
-/* "NAME = VALUE" at the begin of the line: the word, and its value. */
+/* Parses "NAME = VALUE" at the start of the line. Returns the keyword, or NULL if it is unknown or not
+ * allowed in `where`. */
 static const struct word *find_word(const char *line, unsigned where, const char **ret_value)
 {
         size_t n = strspn(line, "abcdefghijklmnopqrstuvwxyz0123456789"), blank = strspn(line + n, " \t");
@@ -58,7 +61,7 @@ static size_t hash_key(const struct ldirectord_service *s)
         return (size_t)(digest ^ digest >> 32);
 }
 
-/* Where the service is that is for the same, or where it would be. */
+/* Returns the hash slot of the service with the same key as `s`, or the empty slot where `s` belongs. */
 static size_t *find_slot(const struct reading *r, const struct ldirectord_service *s)
 {
         size_t at = hash_key(s) & (r->slots - 1);
@@ -68,7 +71,7 @@ static size_t *find_slot(const struct reading *r, const struct ldirectord_servic
         return &r->slot[at];
 }
 
-/* For twice as many services. */
+/* Doubles the capacity of the service array, and rebuilds the hash table. */
 static int make_room(struct reading *r)
 {
         struct ldirectord_file *f = r->file;
@@ -129,7 +132,8 @@ static void usual_service(struct ldirectord_service *s)
                 text_copy(s->service, sizeof(s->service), service);
 }
 
-/* What could not be known before the protocol was. */
+/* Ends the open section. Resolves the settings that depend on the protocol, and rejects a duplicate
+ * service. */
 static int close_service(struct reading *r)
 {
         struct ldirectord_service *s = r->service;
@@ -138,7 +142,7 @@ static int close_service(struct reading *r)
 
         if (!s)
                 return 0;
-        r->line = s->line; /* what is wrong now is wrong with the service */
+        r->line = s->line; /* Report errors at the section's first line. */
         at = ldirectord_place_of(r, why);
         if (!s->mark && ldirectord_port(&at, r->port, &s->port) < 0)
                 return ldirectord_wrong(r, "%s", why);
@@ -186,7 +190,8 @@ static int file_line(struct reading *r, const char *line)
         return ldirectord_wrong(r, "Unknown command %.100s%s", line, why);
 }
 
-/* What is at a line's end and cannot be seen. Whether there was any, behind something. */
+/* Removes trailing spaces and tabs, and returns whether there were any. A line that contains only whitespace
+ * is left unchanged. */
 static bool cut_blanks(char *line)
 {
         size_t n = strlen(line), end = n;
@@ -199,7 +204,8 @@ static bool cut_blanks(char *line)
         return end < n;
 }
 
-/* The line without its comment and indent; false: it does not belong to a section. */
+/* Strips the comment and the indentation from the line. Returns false if the line does not belong to the open
+ * section. */
 static bool in_section(struct reading *r, char *line, const char **ret_text)
 {
         size_t indent = 0, i = 0;
@@ -209,7 +215,8 @@ static bool in_section(struct reading *r, char *line, const char **ret_text)
         for (; line[i] == ' ' || line[i] == '\t'; i++)
                 indent += line[i] == '\t' ? 4 : 1;
         *ret_text = line + i;
-        /* a line of more than four blanks belongs to it, and says nothing that is known */
+        /* A blank line with more than four spaces belongs to the section, where it is rejected as an unknown
+         * command. */
         return indent >= 4 && (line[i] != '\0' || indent > 4);
 }
 
@@ -246,7 +253,7 @@ static int one_line(struct reading *r, char *line)
         return error;
 }
 
-/* What a service does not say is as the file says. */
+/* Copies the global value of each setting that the service does not set itself. */
 static int inherit(struct ldirectord_file *f, struct ldirectord_service *s)
 {
         for (size_t i = 0; i < ldirectord_word_count; i++) {
@@ -266,12 +273,15 @@ static int inherit(struct ldirectord_file *f, struct ldirectord_service *s)
         bool six = s->family == AF_INET6;
         if (!s->common.has_fallback && !s->mark && (six ? f->has_fallback6 : f->common.has_fallback)) {
                 s->common.fallback = six ? f->fallback6 : f->common.fallback;
-                s->common.has_fallback = true; /* ldirectord has none for marks, but in their own section */
+                /* In ldirectord, a firewall mark does not inherit the global fallback, so marks are excluded
+                 * above. */
+                s->common.has_fallback = true;
         }
         return 0;
 }
 
-/* The two time limits stand in for each other: first the service's, then the file's. */
+/* Fills in missing timeouts. Each of the two timeouts defaults to the other one, first within the service and
+ * then globally. */
 static void set_timeouts(const struct ldirectord_common *f, struct ldirectord_common *s)
 {
         unsigned check = s->checktimeout, negotiate = s->negotiatetimeout;
@@ -282,7 +292,7 @@ static void set_timeouts(const struct ldirectord_common *f, struct ldirectord_co
         s->negotiatetimeout = negotiate ? negotiate : check ? check : or_negotiate ? or_negotiate : 30;
 }
 
-/* The place of checkinterval in `words`. */
+/* Index of "checkinterval" in ldirectord_words. */
 #define CHECKINTERVAL 2
 
 static int finish(struct reading *r)
@@ -299,13 +309,13 @@ static int finish(struct reading *r)
                         f->service[i].common.given &= ~(1U << CHECKINTERVAL);
                 }
                 set_timeouts(&f->common, &f->service[i].common);
-                f->service[i].common.given |= 3; /* the two, by their place in `words` */
+                f->service[i].common.given |= 3; /* Mark both timeouts (keywords 0 and 1) as set. */
                 error = inherit(f, &f->service[i]);
         }
         return error;
 }
 
-/* Without the end that Windows gives a line. */
+/* Removes trailing carriage returns, and warns about them once per file. */
 static void cut_return(struct reading *r, char *line)
 {
         size_t n = strlen(line), end = n;

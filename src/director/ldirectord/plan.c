@@ -1,4 +1,4 @@
-/* What an ldirectord.cf asks for, as a plan. */
+/* Converts a parsed ldirectord.cf file to a director's plan (director/plan.h). */
 #include "director/plan.h"
 #include "director/ldirectord/check.h"
 
@@ -13,11 +13,11 @@
 
 struct making {
         const struct ldirectord_file *file;
-        const struct ldirectord_service *from; /* the one that is made */
+        const struct ldirectord_service *from; /* the service being converted */
         const struct ldirectord_lookup *lookup;
         struct plan *to;
-        struct plan_service *service;   /* of it, likewise */
-        struct ldirectord_tried *tried; /* and of its checks */
+        struct plan_service *service;   /* the corresponding service in the plan */
+        struct ldirectord_tried *tried; /* validation state of that service's checks */
         struct ldirectord_mistake *mistake;
 };
 
@@ -28,7 +28,8 @@ static int wrong(const struct making *m, int line, const char *format, const cha
         return -EINVAL;
 }
 
-/* -b takes names or bits joined by commas (ipvsadm's parse_sched_flags()). */
+/* Parses `schedflags`, a comma-separated list of flag names, as for ipvsadm's option -b
+ * (parse_sched_flags()). */
 static int take_flags(const struct making *m, const char *text, uint32_t *ret_flags)
 {
         static const struct {
@@ -66,14 +67,15 @@ static int make_service(const struct making *m, struct virtual_service *s)
                 .mask_bits = f->family == AF_INET6 ? 128 : 32,
         };
         if (f->persistent && f->mask_bits)
-                s->mask_bits = f->mask_bits; /* the mask goes with persistence only */
+                s->mask_bits = f->mask_bits; /* The mask applies only with persistence. */
         if (f->ops && f->protocol == IPPROTO_UDP)
                 s->flags |= SERVICE_ONE_PACKET;
         text_copy(s->scheduler, sizeof(s->scheduler), f->scheduler);
         return take_flags(m, f->schedflags, &s->flags);
 }
 
-/* All that is said of one address is one server: the last line counts. */
+/* Returns the service's server with the same address and port, or NULL. If several lines name the same
+ * server, the last one wins. */
 static struct plan_server *find_twin(const struct plan_service *s, const struct real_server *r)
 {
         for (size_t i = 0; i < s->server_count; i++)
@@ -132,12 +134,12 @@ static int make_server(const struct making *m, const struct ldirectord_server *s
         struct plan_server *to;
 
         if (real.lower > real.upper) {
-                real.lower = 0; /* the kernel would refuse the server */
+                real.lower = 0; /* The kernel would reject the server. */
                 warn(m, s->line,
                      "the real server's lower connection threshold (l:) is ignored, because it is above the upper threshold (u:)");
         }
         if (!f->mark && (real.forward != FORWARD_MASQ || real.port == 0))
-                real.port = f->port; /* as the kernel has it */
+                real.port = f->port; /* Use the port that the kernel's table will show. */
         to = find_twin(m->service, &real);
         if (!to) {
                 to = &m->service->server[m->service->server_count++];
@@ -157,7 +159,8 @@ static int set_text(char **field, const char *text)
         return text && !*field ? -ENOMEM : 0;
 }
 
-/* What a director does for ldirectord's files only. */
+/* Sets the features that only ldirectord files use: the fallback command, `cleanstop` and the maintenance
+ * directory. */
 static int make_manners(const struct making *m)
 {
         const struct ldirectord_service *f = m->from;
@@ -218,7 +221,7 @@ static int make_one(struct making *m)
         return error;
 }
 
-/* For all that there may be. */
+/* Allocates the plan's arrays for the largest possible number of services and checks. */
 static int make_room(const struct ldirectord_file *f, struct plan *to)
 {
         size_t servers = 0;
@@ -249,6 +252,6 @@ int ldirectord_plan(const struct ldirectord_file *f, const struct ldirectord_loo
                 return error;
         }
         const struct plan_service *twin = plan_sort(ret_plan);
-        assert(!twin); /* the reader has seen to that */
+        assert(!twin); /* The parser rejects duplicate services. */
         return 0;
 }

@@ -1,3 +1,5 @@
+/* Parses the addresses, ports and options of the `virtual`, `real` and `fallback` directives in
+ * ldirectord.cf. See server.h. */
 #include "director/ldirectord/server.h"
 
 #include "base/text.h"
@@ -29,9 +31,8 @@ static size_t blanks(const char *text)
         return strspn(text, " \t");
 }
 
-/* The host at the begin of the text: a dotted quad, a name, or an address in brackets. How long it is; 0:
- * there is none.
- */
+/* Returns the length of the host at the start of `text`: a dotted quad, a name, or an IPv6 address in
+ * brackets. Returns 0 if there is none. */
 static size_t host_length(const char *text, sa_family_t family)
 {
         if (text[0] == '[' && family == AF_INET6) {
@@ -60,7 +61,7 @@ static int find_host(const struct ldirectord_place *at, const char *text, size_t
                                : wrong(at,
                                        "%s has the wrong IP version; use virtual6=, real6= and fallback6= for IPv6, and virtual=, real= and fallback= for IPv4",
                                        host);
-        if (host[strspn(host, "0123456789.")] == '\0') /* libc would take 011 for 9, and 10.1 for 10.0.0.1 */
+        if (host[strspn(host, "0123456789.")] == '\0') /* libc would read 011 as 9, and 10.1 as 10.0.0.1. */
                 return wrong(at,
                              "%s is not a valid IPv4 address; use four numbers from 0 to 255 without leading "
                              "zeros",
@@ -88,7 +89,8 @@ int ldirectord_port(const struct ldirectord_place *at, const char *text, uint16_
         return 0;
 }
 
-/* Letters, digits, '-' and '_' after a colon. How many; 0: no port there. */
+/* Returns the length of the port that follows a leading colon, or 0 if there is none. A port consists of
+ * letters, digits, '-' and '_'. */
 static size_t port_length(const char *text)
 {
         size_t n = 1;
@@ -122,7 +124,8 @@ int ldirectord_virtual(const struct ldirectord_place *at, const char *text, stru
                              at->family == AF_INET6
                                      ? "has no port"
                                      : "is an IPv6 address and requires virtual6= instead of virtual=");
-        /* an address without a port is taken for the mark that it begins with: so does ldirectord */
+        /* Like ldirectord, treat an address without a port as a firewall mark with the value of its first
+         * number. */
         unsigned long mark = strtoul(text, NULL, 10);
         if (!isdigit((unsigned char)text[0]) || mark == 0 || mark > UINT32_MAX)
                 return wrong(at,
@@ -154,8 +157,9 @@ char *ldirectord_request(const char *text, size_t n)
         return request;
 }
 
-/* The last place where a quote ends one text and the next one begins: "ONE", "TWO", with one comma or blank
- * and more blanks in between. Both may have quotes in them. */
+/* Finds the last boundary between two quoted strings, as in "ONE", "TWO". The separator is a comma or a
+ * space, optionally followed by more whitespace. Both strings can contain quotes. Returns the closing quote
+ * of the first string, or NULL. */
 static const char *find_seam(const char *text, const char *end, const char **ret_two)
 {
         const char *seam = NULL;
@@ -172,7 +176,7 @@ static const char *find_seam(const char *text, const char *end, const char **ret
         return seam;
 }
 
-/* "REQUEST", "RECEIVE". Steps over it. */
+/* Parses "REQUEST", "RECEIVE", and advances `text` past the pair. */
 static int take_pair(const struct ldirectord_place *at, const char **text, struct ldirectord_server *s)
 {
         const char *one = *text + 1, *end = strrchr(*text, '"'), *two = NULL;
@@ -189,7 +193,7 @@ static int take_pair(const struct ldirectord_place *at, const char **text, struc
         return s->request && s->receive ? 0 : -ENOMEM;
 }
 
-/* The first place of `sign` that stands behind a blank, whatever is before it. NULL: there is none. */
+/* Returns the first occurrence of `sign` that follows a space or tab, or NULL. */
 static const char *find_sign(const char *text, const char *sign)
 {
         for (const char *at = text; (at = strstr(at, sign)); at++)
@@ -198,7 +202,8 @@ static const char *find_sign(const char *text, const char *sign)
         return NULL;
 }
 
-/* The first number behind a blank, whatever stands before it ("gate -w 3"); but not what is in quotes. */
+/* Returns the weight, which is the first number that follows whitespace, or 1 if there is none. Other text
+ * before the number is skipped, as in "gate -w 3". The search ends at the first quoted string. */
 static unsigned take_weight(const char **text)
 {
         const char *end = find_sign(*text, "\"");
@@ -277,7 +282,7 @@ int ldirectord_real(const struct ldirectord_place *at, const char *text, struct 
                         return error;
         }
         take_threshold(&text, "l:", &s->lower);
-        take_threshold(&text, "u:", &s->upper); /* before l: it is lost, as in ldirectord */
+        take_threshold(&text, "u:", &s->upper); /* As in ldirectord, a u: before l: is ignored. */
         text += blanks(text);
         return *text ? wrong(at,
                              "invalid real server line, around %s; write real=ADDRESS:PORT gate|masq|ipip [WEIGHT]",

@@ -1,3 +1,5 @@
+/* The table of ldirectord.cf keywords, and the parsers for their values. ldirectord.c calls ldirectord_take()
+ * for each setting. */
 #include "director/ldirectord/inside.h"
 
 #include "base/text.h"
@@ -114,7 +116,8 @@ bool ldirectord_in_quotes(const char *value, const char **ret_text, size_t *ret_
         return true;
 }
 
-/* A file that is written to, or where log lines go without one: a facility of syslog. */
+/* Stores the value of `logfile` or `monitorfile`, and checks that the file is writable. A `logfile` that does
+ * not begin with '/' is a syslog facility. */
 static int take_path(struct reading *r, const struct word *w, char **field, const char *text, size_t n)
 {
         int error = ldirectord_keep(field, text, n);
@@ -127,7 +130,7 @@ static int take_path(struct reading *r, const struct word *w, char **field, cons
                        : error;
 }
 
-/* What may be left out, and is written down without anything. */
+/* Returns whether the keyword accepts an empty value, which clears the setting. */
 static bool may_be_empty(const struct reading *r, const struct word *w)
 {
         return w->form == FORM_QUOTED_OR_EMPTY || w->form == FORM_TEXT_OR_EMPTY ||
@@ -169,7 +172,7 @@ static int take_text(struct reading *r, const struct word *w, char **field, cons
         return ldirectord_keep(field, text, n);
 }
 
-/* Only its begin is taken, and that has to be one. */
+/* Parses `smtp`. The value must begin with a host name or address, and the rest is ignored. */
 static int take_smtp(struct reading *r, char **field, const char *value)
 {
         size_t n = 0;
@@ -185,7 +188,8 @@ static int take_smtp(struct reading *r, char **field, const char *value)
         return ldirectord_keep(field, value, n);
 }
 
-/* A unit behind the digits is not read, and others than seconds are not meant. */
+/* Warns if the value has characters that are ignored. A unit after the digits is not interpreted, so any unit
+ * other than seconds gets a warning. */
 static void warn_of_rest(const struct reading *r, const struct word *w, const char *value, const char *digits)
 {
         size_t n = strspn(digits, "0123456789");
@@ -202,7 +206,7 @@ static int take_number(struct reading *r, const struct word *w, unsigned *field,
         unsigned long number = digits ? strtoul(digits, NULL, 10) : 0;
 
         if (strcmp(w->name, "emailalertfreq") == 0 && digits != value)
-                digits = NULL; /* that one has to begin with them */
+                digits = NULL; /* This value must begin with its digits. */
         if (!digits || number > INT32_MAX || (w->form == FORM_POSITIVE && number == 0))
                 return ldirectord_wrong(r, "%s must be a number%s", w->name,
                                         w->form == FORM_POSITIVE ? " greater than 0" : "");
@@ -306,7 +310,8 @@ static int take_fallback(struct reading *r, const struct word *w, const char *va
         return 0;
 }
 
-/* Another ldirectord that goes with this one. */
+/* Parses `execute`, which names the configuration of another ldirectord instance that runs together with this
+ * one. */
 static int take_execute(struct reading *r, const char *value)
 {
         struct ldirectord_file *f = r->file;

@@ -1,4 +1,5 @@
-/* The words that stand in a service's section only, and have a form of their own. */
+/* Parses the ldirectord.cf keywords that have their own syntax and occur only in a service's section. Called
+ * from take.c. */
 #include "director/ldirectord/inside.h"
 
 #include "base/text.h"
@@ -17,8 +18,8 @@ static const char *const services[] = {
         "pop",  "pops",  "radius", "simpletcp", "sip",        "smtp",   "submission",
 };
 
-/* The first word in the value, in quotes or not, whatever stands behind it. Letters, digits, '_', and `more`.
- */
+/* Finds the first word in the value, quoted or not, and returns its length. A word consists of letters,
+ * digits, '_' and the characters in `more`. */
 static size_t first_word(const char *value, const char *more, const char **ret_word)
 {
         size_t n = 0;
@@ -134,7 +135,8 @@ static struct ldirectord_server *new_server(struct ldirectord_service *s)
         return &grown[s->server_count++];
 }
 
-#define RANGE_MOST 4096 /* servers of one service; a range that is longer has a slip in it */
+/* Maximum number of servers per service. A larger address range is probably a typing error. */
+#define RANGE_MOST 4096
 
 static int take_real(struct reading *r, const struct word *w, const char *value)
 {
@@ -150,7 +152,7 @@ static int take_real(struct reading *r, const struct word *w, const char *value)
         error = ldirectord_real(&at, value, s);
         if (error)
                 return error == -ENOMEM ? error : ldirectord_wrong(r, "%s", why);
-        /* the rest of the range, each a server of its own */
+        /* Expand the rest of the address range into separate servers. */
         while (memcmp(s->ip.bytes, s->last.bytes, 4) < 0 && s->ip.family == AF_INET) {
                 if (r->service->server_count == RANGE_MOST)
                         return ldirectord_wrong(
@@ -229,7 +231,7 @@ int ldirectord_take_in_section(struct reading *r, const struct word *w, const ch
         if (strcmp(w->name, "protocol") == 0)
                 return take_protocol(r, value);
         assert(strcmp(w->name, "load") == 0);
-        /* was once used, and is still accepted */
+        /* `load` is obsolete, but is still accepted. */
         return ldirectord_in_quotes(value, &text, &n) && n
                        ? 0
                        : ldirectord_wrong(r,

@@ -1,6 +1,6 @@
-/* The table in nftables. haven-nft reads and changes it, one call at a time; meanwhile the director waits,
- * and what is ordered in between is done next. Whether somebody else has changed it is told by a digest of
- * what the kernel lists. */
+/* The director's nftables backend (backend.h). The helper program haven-nft reads and changes the table, one
+ * call at a time. A command that arrives during a call is carried out afterwards. Changes by other programs
+ * are detected by comparing a digest of the kernel's table. */
 #include "director/director_inside.h"
 
 #include "base/file.h"
@@ -18,11 +18,13 @@
 #include <string.h>
 #include <unistd.h>
 
-#define PROGRAM    "haven-nft"
-#define COUNT_EACH span_s(1) /* while somebody asks, and for so long after: */
+#define PROGRAM "haven-nft"
+/* Counters are read at this interval, until ASKED_FOR has passed since the last request for them. */
+#define COUNT_EACH span_s(1)
 #define ASKED_FOR  span_s(5)
 
-/* What the next daemon of this boot must know: what was listed after the last change, and what for. */
+/* State that is saved for a restarted daemon: the digest of the kernel's table after the last change, and a
+ * hash of the services and servers from which the table was built. */
 struct kept {
         char digest[NFT_DIGEST];
         uint64_t text;
@@ -35,12 +37,12 @@ static void init(struct director *d)
         name = name ? name + 1 : d->keep_path;
         snprintf(d->nft.table, sizeof(d->nft.table), "haven.%s",
                  strncmp(name, "director.", 9) == 0 ? name + 9 : name);
-        /* it stands beside haven-checker */
+        /* haven-nft is in the same directory as haven-checker. */
         snprintf(d->nft.program, sizeof(d->nft.program), "%.*s%s", end ? (int)(end + 1 - d->checker_path) : 0,
                  d->checker_path, PROGRAM);
 }
 
-/* --- what is kept --- */
+/* --- saved state --- */
 
 static bool kept_read(const struct director *d, struct kept *ret_kept)
 {
@@ -98,7 +100,7 @@ bool backend_nft_was_used(const struct director *d)
         return kept_read(d, &kept);
 }
 
-/* --- calls --- */
+/* --- calls to haven-nft --- */
 
 static void on_end(void *user, int error, const char *text);
 
@@ -119,16 +121,17 @@ static void call(struct director *d, enum nft_what what, const char *text, size_
         d->nft.what = what;
         d->nft.order = d->order;
         if (error && what == NFT_COUNTS)
-                d->counted = instant_now(); /* there will be another question */
+                d->counted = instant_now(); /* Try again at the next interval. */
         else if (error == -ENOENT && d->task == TASK_STOP && d->actual.count == 0)
-                director_end(d, DIRECTOR_EV_STOPPED, ""); /* it has never set up anything */
+                director_end(d, DIRECTOR_EV_STOPPED, ""); /* Without haven-nft, nothing was ever set up. */
         else if (error == -ENOENT)
                 director_failed(d, PROGRAM " is missing; install it, or rebuild haven with libnftables");
         else if (error)
                 fail_to_run(d, error);
 }
 
-/* What haven-nft reads: the table that is wanted, and with "changes" the one that is there. */
+/* Runs `haven-nft apply`. The input is the desired table, followed by the current table if `how` is
+ * "changes". */
 static void apply(struct director *d, const char *how)
 {
         char path[DIRECTOR_PATH], *text = NULL;
@@ -146,7 +149,8 @@ static void apply(struct director *d, const char *how)
                 director_failed(d, strerror(ENOMEM));
         } else {
                 if (d->task == TASK_START && !kept_read(d, &kept))
-                        /* whoever comes after a crash knows that there may be something */
+                        /* Create the state file first, so that a process that starts after a crash knows that
+                         * a table might exist. */
                         file_replace(director_file(d, "nft", path), "-\n", 2, 0600);
                 call(d, NFT_APPLY, text, n);
         }
@@ -174,9 +178,9 @@ static bool want(struct director *d)
         return !error && can_all(d);
 }
 
-/* --- it is done --- */
+/* --- results --- */
 
-/* What was counted goes on with the server. */
+/* Copies the counters of the servers that exist in both tables. */
 static void carry_counts(const struct table *from, struct table *to)
 {
         for (size_t i = 0; i < to->count; i++) {
@@ -243,7 +247,7 @@ static void make_changes(struct director *d)
         changes_free(&c);
 }
 
-/* Nobody has changed a rule in this kernel, ours or another, since the table was looked at. */
+/* Returns true if no nftables table in the kernel has changed since the director last read its own. */
 static bool is_untouched(const struct director *d)
 {
         uint32_t now;
@@ -251,7 +255,8 @@ static bool is_untouched(const struct director *d)
         return d->nft.known && nft_generation(&now) == 0 && now == d->nft.generation;
 }
 
-/* What is listed, "" for no table, is what there is. */
+/* Handles the result of `haven-nft look`. `digest` describes the kernel's table, and is "" if the table does
+ * not exist. */
 static void looked(struct director *d, const char *digest)
 {
         struct kept kept;
@@ -285,7 +290,7 @@ static void looked(struct director *d, const char *digest)
         }
 }
 
-/* "digest HEX GENERATION", or "none". */
+/* Parses haven-nft's output, "digest HEX GENERATION" or "none". Returns `digest`, which is "" for "none". */
 static const char *digest_in(const char *text, char digest[static NFT_DIGEST], uint32_t *ret_generation)
 {
         digest[0] = '\0';
@@ -294,7 +299,7 @@ static const char *digest_in(const char *text, char digest[static NFT_DIGEST], u
         return digest;
 }
 
-/* --- counts --- */
+/* --- counters --- */
 
 struct named {
         char name[NFT_NAME];
@@ -374,7 +379,7 @@ static void counted(struct director *d, const char *text)
         d->counted = now;
 }
 
-/* --- turns --- */
+/* --- event loop steps --- */
 
 static void on_end(void *user, int error, const char *text)
 {
@@ -390,7 +395,8 @@ static void on_end(void *user, int error, const char *text)
                 else
                         d->counted = instant_now();
         } else if (late) {
-                /* meanwhile something else was ordered, which begins with looking at what there is */
+                /* Another task began during the call, so the result is discarded. If the call might have
+                 * changed the table, the cached copy is invalid. */
                 d->nft.known = d->nft.known && d->nft.what == NFT_LOOK;
         } else if (error) {
                 d->nft.known = false;
@@ -404,7 +410,7 @@ static void on_end(void *user, int error, const char *text)
         director_turn_soon(d);
 }
 
-/* Task after task; nothing while a call is under way. */
+/* Performs the next step of the task. No step is scheduled while haven-nft is running. */
 static void turn(struct director *d)
 {
         switch (d->task) {
@@ -456,7 +462,8 @@ static void tend(struct director *d)
         }
 }
 
-/* They are counted while somebody asks. */
+/* Implements director_read() from the cached table. Counters are refreshed only while they are being
+ * requested. */
 static int read_table(struct director *d, struct table *ret_table, size_t *ret_foreign, span *ret_age)
 {
         instant now = instant_now();
@@ -489,7 +496,7 @@ static void stand_by(struct director *d)
 
 static void withdraw(struct director *d)
 {
-        (void)d; /* there is nothing on standby */
+        (void)d; /* A standby node has no nftables table. */
 }
 
 const struct backend backend_nft = {

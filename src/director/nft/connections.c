@@ -1,3 +1,4 @@
+/* Scans the kernel's conntrack table over netlink for haven-nft. See connections.h. */
 #include "director/nft/connections.h"
 
 #include <errno.h>
@@ -10,7 +11,7 @@
 #include <string.h>
 #include <time.h>
 
-/* One way of a connection. */
+/* One direction of a connection (a conntrack tuple). */
 struct way {
         struct ip from, to;
         uint16_t from_port, to_port;
@@ -18,7 +19,7 @@ struct way {
 };
 
 struct walk {
-        struct mnl_socket *socket, *ending; /* the second for ends, while the first one is being read */
+        struct mnl_socket *socket, *ending; /* `ending` sends deletions while `socket` is reading the dump */
         struct nft_connections *list;
         size_t count;
 };
@@ -94,7 +95,8 @@ static uint8_t tcp_state(const struct nlattr *protocol_info)
         return TCP_CONNTRACK_NONE;
 }
 
-/* The client's next packet, or the server's, finds no connection; the client learns by that packet. */
+/* Deletes a conntrack entry. The client is not notified; it finds out when the next packet in either
+ * direction matches no connection. */
 static void end(struct walk *w, sa_family_t family, const struct nlattr *original, const struct nlattr *zone)
 {
         char buffer[512];
@@ -109,7 +111,7 @@ static void end(struct walk *w, sa_family_t family, const struct nlattr *origina
                      mnl_attr_get_payload(original));
         if (zone)
                 mnl_attr_put(request, CTA_ZONE, mnl_attr_get_payload_len(zone), mnl_attr_get_payload(zone));
-        /* one that has ended by itself meanwhile is what was asked for */
+        /* Errors are ignored, because the connection might already have ended by itself. */
         (void)mnl_socket_sendto(w->ending, request, request->nlmsg_len);
 }
 
@@ -144,7 +146,7 @@ static int on_connection(const struct nlmsghdr *message, void *user)
                 key.ip = asked.to;
                 key.port = asked.to_port;
                 nft_server_name(&key, &answered.from, answered.from_port, name);
-        } else { /* learned of by a server's packet, after a takeover */
+        } else { /* picked up from a server's packet after a failover */
                 key.ip = answered.to;
                 key.port = answered.to_port;
                 nft_server_name(&key, &asked.from, asked.from_port, name);

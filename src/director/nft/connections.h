@@ -1,15 +1,17 @@
-/* connections.h - the kernel's connections (conntrack) that lead to a director's servers, by the names
- * of name.h. For haven-nft. */
+/* Counts or deletes the kernel's conntrack entries for a director's real servers. Servers are identified by
+ * the names from name.h. Runs in haven-nft. */
 #pragma once
 
 #include "director/nft/name.h"
 
 struct nft_connections {
         char name[NFT_NAME];
-        unsigned long active, inactive; /* established; all else: opening, closing, UDP without an answer */
+        /* `active` counts established connections. `inactive` counts the rest: opening, closing, and UDP
+         * without a reply. */
+        unsigned long active, inactive;
         bool forget;
 };
 
-/* Counts those of `list`, which is sorted by name; ends the ones that are to be forgotten. 0, or a negative
- * errno. */
+/* Scans all conntrack entries. Deletes the connections of the servers in `list` that have `forget` set, and
+ * counts those of the other servers. `list` must be sorted by name. Returns 0 or a negative errno. */
 int nft_connections_walk(struct nft_connections *list, size_t count);

@@ -1,3 +1,4 @@
+/* Reads the chains, rules and sets of an nftables table over netlink, and hashes them. See digest.h. */
 #include "director/nft/digest.h"
 
 #include <arpa/inet.h>
@@ -13,7 +14,7 @@
 #define TRIES        5
 #define REPLY_SIZE   (1 << 16)
 #define SETS_AT_ONCE 64
-#define ATTRIBUTES   32 /* of a chain, a rule, a set or an element, no more are of use */
+#define ATTRIBUTES   32 /* higher attribute types of chains, rules and sets are not needed */
 
 struct set {
         char name[256]; /* NFT_SET_MAXNAMELEN */
@@ -23,16 +24,16 @@ struct walk {
         struct mnl_socket *socket;
         const char *table;
         uint32_t sequence;
-        uint64_t sum;   /* of what was found: in no order, as elements have none */
-        uint64_t chain; /* that the last rule was in, */
-        uint64_t place; /* and which of its rules it was */
-        bool found;     /* the table is there */
+        uint64_t sum;   /* sum of all hashes; independent of order, because set elements are unordered */
+        uint64_t chain; /* hash of the chain of the previous rule */
+        uint64_t place; /* position of that rule in its chain */
+        bool found;     /* the table exists */
         struct set *set;
         size_t set_count, set_room;
-        uint64_t set_name; /* whose elements come */
+        uint64_t set_name; /* hash of the name of the set whose elements are being read */
 };
 
-/* FNV-1a, and then mixed (Murmur3), for sums of it. */
+/* Continues an FNV-1a hash. Results go through mix(), the Murmur3 finalizer, before they are summed. */
 static uint64_t hash(uint64_t digest, const void *bytes, size_t n)
 {
         for (size_t i = 0; i < n; i++)
@@ -58,7 +59,7 @@ static uint64_t hash_attribute(uint64_t digest, const struct nlattr *a)
         return hash(digest, mnl_attr_get_payload(a), mnl_attr_get_payload_len(a));
 }
 
-/* --- what comes --- */
+/* --- reply handlers --- */
 
 static void by_type(const struct nlmsghdr *message, const struct nlattr *by[static ATTRIBUTES])
 {
@@ -96,7 +97,7 @@ static int on_chain(const struct nlmsghdr *message, void *user)
         return MNL_CB_OK;
 }
 
-/* A chain's rules come in their order. */
+/* Hashes a rule together with its position. The kernel sends the rules of a chain in order. */
 static int on_rule(const struct nlmsghdr *message, void *user)
 {
         const struct nlattr *by[ATTRIBUTES];
@@ -129,7 +130,7 @@ static int on_set(const struct nlmsghdr *message, void *user)
                 digest = hash_attribute(digest, by[counts[i]]);
         w->sum += mix(digest);
         if (by[NFTA_SET_FLAGS] && ntohl(mnl_attr_get_u32(by[NFTA_SET_FLAGS])) & NFT_SET_EVAL)
-                return MNL_CB_OK; /* packets put into it whom they like */
+                return MNL_CB_OK; /* Traffic fills a dynamic set, so skip its elements. */
         if (w->set_count == w->set_room) {
                 size_t room = 2 * w->set_room + SETS_AT_ONCE;
                 struct set *grown = reallocarray(w->set, room, sizeof(*grown));
@@ -191,7 +192,7 @@ static int on_generation(const struct nlmsghdr *message, void *user)
         return MNL_CB_OK;
 }
 
-/* --- questions --- */
+/* --- requests --- */
 
 static struct nlmsghdr *begin(struct walk *w, void *buffer, int what, uint16_t flags)
 {
@@ -269,7 +270,7 @@ static int read_once(struct walk *w)
         return error;
 }
 
-/* --- answers --- */
+/* --- public functions --- */
 
 static int open_socket(struct walk *w)
 {
@@ -298,7 +299,7 @@ int nft_generation(uint32_t *ret_generation)
         return error;
 }
 
-/* -EAGAIN: it became another while it was read. */
+/* Reads the table once. Returns -EAGAIN if the ruleset changed during the read. */
 static int try_digest(struct walk *w, uint32_t *ret_generation)
 {
         uint32_t after = 0;
@@ -309,7 +310,7 @@ static int try_digest(struct walk *w, uint32_t *ret_generation)
         if (error)
                 return error;
         read = read_once(w);
-        close_socket(w); /* with what is left of a walk that was broken off */
+        close_socket(w); /* Discard the unread replies of an aborted dump. */
         error = open_socket(w);
         if (!error)
                 error = ask_generation(w, &after);

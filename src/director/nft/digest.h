@@ -1,15 +1,16 @@
-/* digest.h - what is in a table of nftables, as one number: another one when anything of it was changed. What
- * is counted, and who is remembered by a dynamic set, are no part of it.
+/* Computes a digest of an nftables table, to detect changes by other programs. Counter values and the
+ * elements of dynamic sets are excluded.
  *
- * Asked for in the kernel's own words (linux/netfilter/nf_tables.h), not as a listing for people, which takes
- * ten times as long. The kernel also counts the changes to all of its rules: while that number is the same,
- * nothing was changed, and nothing needs to be read. */
+ * The table is read directly over netlink (linux/netfilter/nf_tables.h), because listing it as text takes ten
+ * times as long. The kernel also has a generation number, which increases with every change to any table.
+ * While that number is unchanged, the table need not be read at all. */
 #pragma once
 
 #include <stdint.h>
 
-/* 0 or a negative errno. */
+/* Reads the generation number of the kernel's ruleset. Returns 0 or a negative errno. */
 int nft_generation(uint32_t *ret_generation);
-/* The digest of our table in the family inet, as it was at that generation. 0; -ENOENT: there is no such
- * table; -EAGAIN: it changed all the while; another negative errno. */
+/* Computes the digest of `table` in the family inet, and stores the generation to which the digest applies.
+ * Returns 0, -ENOENT if the table does not exist, -EAGAIN if the ruleset kept changing, or another negative
+ * errno. */
 int nft_digest(const char *table, uint64_t *ret_digest, uint32_t *ret_generation);

@@ -1,3 +1,4 @@
+/* Starts haven-nft for a director, collects its output and enforces a timeout. See job.h. */
 #include "director/nft/job.h"
 
 #include "child/child.h"
@@ -10,7 +11,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* A thousand services that pick by a hash take it less than ten seconds, others less than two. */
+/* Timeout of a job. A thousand services take less than ten seconds if they select servers by a hash, and less
+ * than two seconds otherwise. */
 #define JOB_MS     60000
 #define OUTPUT_MAX (8 << 20)
 
@@ -36,7 +38,8 @@ static void done(struct nft_job *job)
         free(job);
 }
 
-/* All that was said, with its end. NULL: no memory, or too much. */
+/* Returns the program's whole output as an allocated string. Returns NULL if the output is too large or
+ * cannot be read. */
 static char *said(int fd)
 {
         struct stat status;
@@ -83,7 +86,8 @@ static void on_late(uv_timer_t *timer)
                "the helper process that updates nftables (haven-nft) did not finish within 60 s and was killed; check whether the machine is overloaded");
 }
 
-/* Memory that reads like a file: no pipe that could be full. */
+/* Creates an in-memory file that contains `bytes`. Unlike a pipe, such a file never blocks the writer.
+ * Returns a descriptor or a negative errno. */
 static int memory_file(const char *bytes, size_t n)
 {
         int fd = memfd_create("haven-nft", MFD_CLOEXEC);

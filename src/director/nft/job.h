@@ -1,4 +1,4 @@
-/* job.h - one call of haven-nft (main.c), beside the loop. */
+/* Runs one call of haven-nft (main.c) as a child process, without blocking the event loop. */
 #pragma once
 
 #include <stddef.h>
@@ -8,12 +8,14 @@ struct nft_job;
 
 enum nft_what { NFT_APPLY, NFT_LOOK, NFT_COUNTS };
 
-/* `error` is 0 and `text` what it said, or a negative errno and why, for people. The job has ended. */
+/* Reports the end of a job, which has already been freed. Either `error` is 0 and `text` is the program's
+ * output, or `error` is a negative errno and `text` is a message for operators. `text` is valid only during
+ * the call. */
 typedef void nft_job_fn(void *user, int error, const char *text);
 
-/* `program` is the absolute path of haven-nft, `input` (`n` bytes) the commands of NFT_APPLY. 0, or a
- * negative errno; then there is no callback. */
+/* Starts a job. `program` is the absolute path of haven-nft, and `input` (`n` bytes) is its standard input
+ * for NFT_APPLY. Returns 0, or a negative errno, in which case `on_end` is not called. */
 int nft_job_start(uv_loop_t *loop, const char *program, const char *table, enum nft_what what,
                   const char *input, size_t n, nft_job_fn *on_end, void *user, struct nft_job **ret_job);
-/* Forgets it: no callback; what it has begun, it ends. */
+/* Abandons a job without calling its callback. The process is allowed to finish. Accepts NULL. */
 void nft_job_free(struct nft_job *job);

@@ -1,13 +1,16 @@
-/* main.c - haven-nft TABLE WHAT: speaks to nftables for the core, one call each, since a transaction, a
- * listing or a walk through all connections takes the time it takes.
+/* The helper program haven-nft, which performs one nftables operation for a director and exits. It is a
+ * separate process because a transaction, a listing or a scan of all connections can take arbitrarily
+ * long.
  *
- *   apply    makes the table so, all or nothing, as standard input says; then as look. Its first line is
- *            "nothing", "whole" or "changes", and whether to masquerade, 1 or 0; then comes the table that is
- *            wanted, and for changes the one that is there (wire.h)
- *   look     "digest HEX GENERATION": what is in the table, and when (digest.h); "none"
- *   counts   "NAME CONNECTIONS ACTIVE INACTIVE" for each server (name.h)
+ * Usage: haven-nft TABLE apply|look|counts
  *
- * What is wrong is said on standard output in one line, with exit status 1. */
+ *   apply    Changes the table atomically as standard input describes, and then prints the same as
+ *            `look`. The first input line has "nothing", "whole" or "changes", and 1 or 0 for whether
+ *            to masquerade. The desired table follows, and for "changes" the current one (wire.h).
+ *   look     Prints "digest HEX GENERATION" (digest.h), or "none" if the table does not exist.
+ *   counts   Prints "NAME CONNECTIONS ACTIVE INACTIVE" for each server (name.h).
+ *
+ * On failure, the program prints one line to standard output and exits with status 1. */
 #include "director/nft/connections.h"
 #include "director/nft/digest.h"
 #include "director/nft/text.h"
@@ -40,7 +43,8 @@ static int compare_names(const void *a, const void *b)
         return strcmp(((const struct nft_connections *)a)->name, ((const struct nft_connections *)b)->name);
 }
 
-/* "netlink: Error: ..." is all that is left of a place in text that nobody has seen. */
+/* Runs nftables commands. The location that precedes "Error: " in an error message is dropped, because it
+ * refers to generated text that the operator never sees. */
 static int run(struct nft_ctx *nft, const char *text, const char *what)
 {
         if (nft_run_cmd_from_buffer(nft, text) == 0)
@@ -86,7 +90,8 @@ static int put_commands(const struct nft_style *style, const char *how, FILE *to
         return error;
 }
 
-/* NULL: the input makes no sense, or there is no memory. */
+/* Reads standard input and returns the allocated nftables commands. Returns NULL if the input is invalid or
+ * memory is exhausted. */
 static char *commands(const char *table)
 {
         struct nft_style style = {.table = table};
@@ -109,7 +114,8 @@ static char *commands(const char *table)
         return NULL;
 }
 
-/* Takes the lines that are ours out of the text. */
+/* Moves the "forget NAME" lines, which are not nftables commands, from `text` into `f`. Returns false if out
+ * of memory. */
 static bool take_forgotten(char *text, struct forgotten *f)
 {
         char *to = text;
@@ -152,7 +158,7 @@ static int apply(struct nft_ctx *nft, const char *table)
         free(text);
         if (!error && f.count) {
                 qsort(f.list, f.count, sizeof(*f.list), compare_names);
-                /* without conntrack there are none */
+                /* Errors are ignored: without conntrack, there are no connections to delete. */
                 (void)nft_connections_walk(f.list, f.count);
         }
         free(f.list);
@@ -161,7 +167,8 @@ static int apply(struct nft_ctx *nft, const char *table)
 
 /* --- counts --- */
 
-/* The counters are what names the servers. */
+/* Extracts the table's counters from the JSON listing, and returns their number. Each counter is named after
+ * a server, so the result is also the list of servers. */
 static size_t take_counters(const json_t *all, const char *table, struct nft_connections *list,
                             unsigned long *made)
 {

@@ -1,3 +1,4 @@
+/* Formats the nftables object names of services and servers. See name.h. */
 #include "director/nft/name.h"
 
 #include <stdio.h>

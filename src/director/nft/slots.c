@@ -1,3 +1,4 @@
+/* Distributes the slots of an nftables map among real servers according to their weights. See slots.h. */
 #include "director/nft/slots.h"
 
 #include <assert.h>
@@ -15,7 +16,8 @@ static uint32_t divisor(uint32_t a, uint32_t b)
         return a;
 }
 
-/* The weights in their smallest terms, and so that there are at most `most` slots. Their sum. */
+/* Divides the weights by their greatest common divisor, and scales them down if their sum exceeds `most`.
+ * Returns the new sum. */
 static uint32_t reduce(const uint32_t *weight, size_t count, uint32_t most, uint32_t *reduced)
 {
         uint32_t common = 0;
@@ -29,7 +31,7 @@ static uint32_t reduce(const uint32_t *weight, size_t count, uint32_t most, uint
         for (size_t i = 0; i < count; i++) {
                 uint64_t w = common ? weight[i] / common : 0;
                 if (sum > most && w) {
-                        w = w * (most - count) / sum + 1; /* whoever has a weight has a slot */
+                        w = w * (most - count) / sum + 1; /* A nonzero weight gets at least one slot. */
                 }
                 reduced[i] = (uint32_t)w;
                 total += reduced[i];
@@ -84,7 +86,8 @@ size_t slots_by_hash(const uint32_t *weight, const uint32_t *seed, size_t count,
                 slot[s] = NOBODY;
         for (size_t i = 0; total && i < count; i++)
                 next[i] = mix(seed[i]) % HASH_SLOTS;
-        /* each takes in turn, as often as its weight says, the next free slot of an order of its own */
+        /* The servers take turns. In each round, a server claims as many free slots as its weight, following
+         * its own permutation of the slots. */
         while (total && left)
                 for (size_t i = 0; i < count && left; i++)
                         for (uint32_t n = 0; n < w[i] && left; n++) {

@@ -1,6 +1,7 @@
-/* slots.h - weights as a row of slots, of which nftables picks one: the next, or the one a hash says.
+/* Converts server weights to an array of slots, each of which holds a server's index. nftables selects a slot
+ * either in round-robin order or by a hash.
  *
- * Pure. The same input gives the same slots on every director. */
+ * This module performs no I/O. The same input yields the same slots on every director. */
 #pragma once
 
 #include <stddef.h>
@@ -8,15 +9,16 @@
 
 #define SLOTS_MAX 1024
 #define HASH_SLOTS                                                                                           \
-        509 /* a prime: each step then leads through all slots. Twice as many cost nftables twice            \
-                the time */
+        509 /* a prime, so any step size visits all slots; twice as many would double nftables' load time */
 
-/* Both take fewer servers than slots. */
+/* For both functions, `count` must be less than the maximum number of slots. */
 
-/* For picking one after the other: as many slots as the weights need, a server's own spread evenly. Weight 0
- * has none. The number of slots; 0: nobody has a weight. */
+/* Fills the slots for round-robin selection. Uses as many slots as the weights require, and spreads each
+ * server's slots evenly. A server with weight 0 gets none. Returns the number of slots, or 0 if all weights
+ * are 0. */
 size_t slots_in_turn(const uint32_t *weight, size_t count, uint16_t slot[static SLOTS_MAX]);
-/* For a hash: when a server comes or goes, few others' slots change hands (Maglev, NSDI 2016, 3.4). `seed` of
- * each server is to be the same whatever others there are. Their number is always the same prime. */
+/* Fills the slots for selection by hash. When a server is added or removed, few slots of other servers are
+ * reassigned (Maglev, NSDI 2016, 3.4). A server's `seed` must not depend on the other servers. Returns
+ * HASH_SLOTS, or 0 if all weights are 0. */
 size_t slots_by_hash(const uint32_t *weight, const uint32_t *seed, size_t count,
                      uint16_t slot[static SLOTS_MAX]);

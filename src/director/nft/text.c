@@ -1,3 +1,5 @@
+/* Writes the nftables commands that create, change or delete a director's table. The commands are generated
+ * and run by haven-nft. See text.h. */
 #include "director/nft/text.h"
 
 #include "base/text.h"
@@ -9,9 +11,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Any number, but the same one on every director: else a client's hash would lead elsewhere after a move. */
+/* The value is arbitrary, but must be the same on every director. Otherwise a client would hash to a
+ * different server after a failover. */
 #define HASH_SEED        "0x68617665"
-#define PERSISTENTS_MOST 65535 /* clients that are remembered for one server */
+#define PERSISTENTS_MOST 65535 /* maximum number of persistent clients per server */
 
 static_assert(NFT_SERVERS_MAX == SLOTS_MAX - 1 && NFT_HASHED_SERVERS_MAX == HASH_SLOTS - 1,
               "the configuration is validated against the same limits");
@@ -33,7 +36,7 @@ static bool picks_by_hash(const struct virtual_service *s)
 
 static bool scheduler_is_known(const struct virtual_service *s)
 {
-        /* those that count connections go by the weights alone */
+        /* Schedulers that count connections in IPVS use only the weights here. */
         static const char *const turning[] = {"rr", "wrr", "lc", "wlc", "sed", "nq"};
 
         return picks_by_hash(s) || is_one_of(s->scheduler, turning, COUNT(turning));
@@ -92,7 +95,7 @@ static char version_of(const struct virtual_service *s)
         return s->key.family == AF_INET6 ? '6' : '4';
 }
 
-/* What the rules of one family call themselves. */
+/* Returns the nftables keyword for the address family. */
 static const char *ip_word(sa_family_t family)
 {
         return family == AF_INET6 ? "ip6" : "ip";
@@ -107,7 +110,8 @@ static bool is_loopback(const struct ip *ip)
 
 /* --- servers --- */
 
-/* Who its client is: an address, or its network. */
+/* Writes the expression that identifies a persistent client: its address, or its network if the service has a
+ * mask. */
 static void put_client(const struct virtual_service *s, FILE *to)
 {
         unsigned bits = s->key.family == AF_INET6 ? 128 : 32;
@@ -142,14 +146,15 @@ static void put_server(const struct nft_style *style, const struct virtual_servi
                 fputs(" } ", to);
         }
         fprintf(to, "counter name \"%s\" meta l4proto %s ", name, protocol_name(s->key.protocol));
-        if (is_loopback(&r->ip)) /* what comes from outside is refused there */
+        /* DNAT to a loopback address would be rejected for packets from other hosts. */
+        if (is_loopback(&r->ip))
                 fprintf(to, "redirect to :%u\n", port_of(s, r));
         else
                 fprintf(to, six ? "dnat ip6 to [%s]:%u\n" : "dnat ip to %s:%u\n", ip_format(&r->ip, ip),
                         port_of(s, r));
 }
 
-/* Once its service's chain is empty. */
+/* Deletes a server's objects. The service's chain and map must no longer refer to them. */
 static void put_server_gone(const struct nft_style *style, const struct virtual_service *s,
                             const struct real_server *r, FILE *to)
 {
@@ -162,7 +167,8 @@ static void put_server_gone(const struct nft_style *style, const struct virtual_
         fprintf(to, "delete counter inet %s %s\n", style->table, name);
 }
 
-/* Who is in the table no more, has no connections any more: rules alone would leave them what they have. */
+/* Writes a "forget" line for each server of `actual` that is being removed. Changing the rules alone would
+ * leave the server's existing connections intact. */
 static void put_forgotten(const struct table *wanted, const struct virtual_service *actual, FILE *to)
 {
         const struct virtual_service *s = table_service(wanted, &actual->key);
@@ -173,7 +179,7 @@ static void put_forgotten(const struct table *wanted, const struct virtual_servi
                         fprintf(to, "forget %s\n", server_name(actual, &actual->server[i], name));
 }
 
-/* --- who is next --- */
+/* --- server selection --- */
 
 static size_t slots_of(const struct virtual_service *s, uint16_t slot[static SLOTS_MAX])
 {
@@ -194,7 +200,7 @@ static size_t slots_of(const struct virtual_service *s, uint16_t slot[static SLO
         return count;
 }
 
-/* Who is asked for in which order, a number of a slot. */
+/* Writes the expression that yields a slot number: a hash of the client, or a round-robin counter. */
 static void put_order(const struct virtual_service *s, size_t count, FILE *to)
 {
         if (picks_by_hash(s))
@@ -204,8 +210,9 @@ static void put_order(const struct virtual_service *s, size_t count, FILE *to)
                 fprintf(to, "numgen inc mod %zu", count);
 }
 
-/* The slots have a map of their own name, like the service's chain: for one without a name the kernel goes
- * through all that is in the transaction. Ranges would be fewer words, but two elements for each. */
+/* Declares the map of slots, which has the same name as the service's chain. An anonymous map would be slow,
+ * because the kernel scans the whole transaction for each one. Ranges as keys would shorten the commands, but
+ * each range needs two elements. */
 static void put_map(const struct nft_style *style, const struct virtual_service *s, FILE *to)
 {
         char name[NFT_NAME];
@@ -230,7 +237,8 @@ static void put_slots(const struct nft_style *style, const struct virtual_servic
         fputs(" }\n", to);
 }
 
-/* Servers first: the rules name their chains. */
+/* Writes the rules that select a server. The servers' chains must already exist, because the rules refer to
+ * them. */
 static void put_choice(const struct nft_style *style, const struct virtual_service *s, FILE *to)
 {
         char name[NFT_NAME], server[NFT_NAME];
@@ -247,7 +255,7 @@ static void put_choice(const struct nft_style *style, const struct virtual_servi
                 fprintf(to, " @%s goto %s\n", server, server);
         }
         if (count == 0)
-                return; /* nobody: the packet stays here, and is refused */
+                return; /* With no server available, the packet stays local and is rejected. */
         put_slots(style, s, slot, count, to);
         fprintf(to, "add rule inet %s %s ", style->table, name);
         put_order(s, count, to);
@@ -256,12 +264,13 @@ static void put_choice(const struct nft_style *style, const struct virtual_servi
 
 /* --- services --- */
 
-/* Many elements of one set are one command: each command looks for its set among all of the table. */
+/* Collects many elements of one set into a single command, because each command searches all of the table's
+ * sets for its own. */
 struct elements {
         FILE *to;
         const struct nft_style *style;
-        const char *set; /* "services" */
-        char version;    /* '4', '6' */
+        const char *set; /* set name without the IP version, such as "services" */
+        char version;    /* '4' or '6' */
         bool any;
 };
 
@@ -297,7 +306,8 @@ static void put_entry(const struct virtual_service *s, struct elements *to)
         fprintf(to->to, " : goto %s", nft_service_name(&s->key, name));
 }
 
-/* All of one family that lead to their service's chain, which is there already. */
+/* Adds the map elements that direct packets to the services' chains, with one command per address family. The
+ * chains must already exist. */
 static void put_entries(const struct nft_style *style, const struct virtual_service *service, size_t count,
                         FILE *to)
 {
@@ -378,7 +388,8 @@ static int compare_places(const void *one, const void *two)
         return by ? by : (int)port_of(a->service, a->server) - (int)port_of(b->service, b->server);
 }
 
-/* All places of servers of one family, same servers side by side. NULL: none. */
+/* Returns an allocated array of all pairs of service and server in one address family, sorted so that entries
+ * for the same server are adjacent. Loopback servers are omitted. Returns NULL if out of memory. */
 static struct place *places_of(const struct table *t, char version, size_t *ret_count)
 {
         size_t most = 0, n = 0;
@@ -406,7 +417,8 @@ static void put_endpoint(const struct place *p, FILE *to)
                 port_of(p->service, p->server));
 }
 
-/* How many stand behind one service, or many, side by side. */
+/* Returns the number of consecutive entries for the same server, which is the number of services that use the
+ * server. */
 static size_t count_same(const struct place *at, const struct place *end)
 {
         size_t same = 1;
@@ -440,8 +452,9 @@ static void put_sorted_reals(const struct nft_style *style, char version, const 
         elements_end(&shared);
 }
 
-/* What a packet that comes from a server may belong to. One that stands behind one service only tells by
- * itself which. */
+/* Refills the sets that classify packets from real servers. `reals` contains all servers. `back` maps a
+ * server that belongs to only one service to that service. `shared` contains the servers that belong to
+ * several services. */
 static void put_reals(const struct nft_style *style, const struct table *t, FILE *to)
 {
         static const char versions[] = {'4', '6'};
@@ -475,10 +488,11 @@ static void put_family(const struct nft_style *style, sa_family_t family, FILE *
                 ip, v);
         fprintf(to, "add rule inet %s output %s daddr . meta l4proto . th dport vmap @services%d\n", t, ip,
                 v);
-        /* A director that takes over knows nothing of the connections. It learns of each from its next
-         * packet: with sh and mh a client's is sent to the same server again; a server's is one of the
-         * service that it stands behind. Where that is not sure it waits for the client's, for the client
-         * would answer it with a reset. */
+        /* After a failover, the new director has no connection state, and picks up each connection from its
+         * next packet. With the schedulers sh and mh, a client's packet hashes to the same server as before.
+         * A server's packet is attributed to the service that uses the server. If several services use the
+         * server, the packet is dropped and the director waits for one from the client. The client would
+         * answer a wrongly translated packet with a reset. */
         fprintf(to,
                 "add rule inet %s forward ct state new tcp flags & (syn|ack) != syn "
                 "%s saddr . meta l4proto . th sport @shared%d drop\n",
@@ -496,7 +510,7 @@ static void put_family(const struct nft_style *style, sa_family_t family, FILE *
 
 void nft_put_nothing(const struct nft_style *style, FILE *to)
 {
-        /* so that it is there to be deleted */
+        /* Add the table first, so that deleting it cannot fail. */
         fprintf(to, "add table inet %s\ndelete table inet %s\n", style->table, style->table);
 }
 

@@ -1,9 +1,9 @@
-/* text.h - a director's table as commands for nftables, where the kernel has no IPVS: rewriting (NAT)
- * only.
+/* Generates nft(8) commands from a director's table, for kernels without IPVS. Only NAT is supported. This
+ * module only writes text, and does not access the kernel.
  *
- * Pure. It is one table of our own; each service is a chain in it that picks a server, each server a chain
- * that rewrites and counts. What is under way stays where it is, for the kernel keeps connections apart from
- * rules. nft(8); the numbers of slots are slots.h's. */
+ * The director has its own nftables table. Each service is a chain that selects a server by means of slots
+ * (slots.h). Each server is a chain that counts connections and rewrites the destination. Rule changes do not
+ * affect established connections, because the kernel tracks connections separately from rules. */
 #pragma once
 
 #include "director/table.h"
@@ -11,19 +11,22 @@
 #include <stdio.h>
 
 struct nft_style {
-        const char *table; /* its name */
+        const char *table; /* name of the nftables table */
         bool masquerade;   /* servers see the director as the client */
 };
 
 #define NFT_WHY 256
 
-/* Whether nftables can do what the service asks for; else `why`. */
+/* Returns whether the nftables backend supports the service. If not, `why` receives the reason. */
 bool nft_can(const struct virtual_service *s, char why[static NFT_WHY]);
 
-/* One transaction each. Lines that begin with "forget " are haven-nft's: "forget NAME" ends the connections
- * of a server (name.h). It takes 20 ms for a hundred services that pick by a hash: not in the core. */
+/* Writes a transaction that replaces the whole table. This takes 20 ms for a hundred services that select by
+ * hash, so haven-core must not call the nft_put_ functions itself. */
 void nft_put_whole(const struct nft_style *style, const struct table *wanted, FILE *to);
+/* Writes a transaction that deletes the table if it exists. */
 void nft_put_nothing(const struct nft_style *style, FILE *to);
-/* From one table to another, both sorted. True: there was something to write. */
+/* Writes a transaction that turns `actual` into `wanted`; both must be sorted. Returns whether anything
+ * differs. Lines of the form "forget NAME" are not nftables commands: they tell haven-nft to delete the
+ * connections of that server (name.h). */
 bool nft_put_changes(const struct nft_style *style, const struct table *wanted, const struct table *actual,
                      FILE *to);

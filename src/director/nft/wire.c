@@ -1,3 +1,4 @@
+/* Serializes a director's table as lines of text for haven-nft, and parses it again. See wire.h. */
 #include "director/nft/wire.h"
 
 #include <errno.h>

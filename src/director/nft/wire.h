@@ -1,6 +1,6 @@
-/* wire.h - tables on their way from the core to haven-nft, which makes commands of them: that takes half
- * a second where a thousand services pick by a hash, and the core has none. Lines of text, trusted by both.
- */
+/* The text format in which a director passes tables to haven-nft. haven-nft generates the nftables commands
+ * itself, because that takes half a second for a thousand services that select by hash, which is too long for
+ * haven-core. Both sides trust the data. */
 #pragma once
 
 #include "director/table.h"
@@ -9,7 +9,8 @@
 
 #define NFT_WIRE_END "end"
 
-/* What text.h needs of it. */
+/* Writes the fields of the table that text.h needs. */
 void nft_wire_put(const struct table *t, FILE *to);
-/* Reads as far as the table's end, and sorts it. 0, -ENOMEM, or -EBADMSG; then it is empty. */
+/* Reads one table, up to the line NFT_WIRE_END, and sorts it. Returns 0, -ENOMEM or -EBADMSG. On failure, the
+ * table is empty. */
 int nft_wire_get(FILE *from, struct table *ret_table);
