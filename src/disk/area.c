@@ -1,3 +1,5 @@
+/* Opens, reads and writes the arbiter disk for the helper processes and for `haven disk`, and recognizes
+ * foreign data on it. */
 #include "disk/area.h"
 
 #include <errno.h>
@@ -10,9 +12,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define COLLECTS_MAX 16 /* a writer that is faster than so many reads is no writer of ours */
+#define COLLECTS_MAX 16 /* Reread limit. No haven node writes fast enough to tear this many reads. */
 
-/* --- opening --- */
+/* --- Opening --- */
 
 static int open_fd(const char *path, int flags, bool *ret_direct)
 {
@@ -62,7 +64,7 @@ void area_close(struct area *a)
         a->fd = -1;
 }
 
-/* --- blocks --- */
+/* --- Block I/O --- */
 
 int area_read(const struct area *a, uint64_t at, uint8_t *bytes, size_t n)
 {
@@ -90,7 +92,7 @@ int area_write(const struct area *a, uint64_t at, const uint8_t *bytes, size_t n
         return 0;
 }
 
-/* A piece whose first block says how long it is. */
+/* Reads a record or a message. `length` determines the total length from the first block. */
 static int read_piece(const struct area *a, uint64_t at, uint8_t *bytes,
                       size_t (*length)(const uint8_t block[static DISK_BLOCK]), size_t *ret_n)
 {
@@ -116,7 +118,7 @@ static int collect(const struct area *a, uint8_t node, uint8_t *bytes, size_t n[
 static bool any_torn(const struct disk_header *h, uint8_t node, const uint8_t *bytes,
                      const size_t n[static 2])
 {
-        static const struct disk_keys no_keys; /* tearing shows in the checksum */
+        static const struct disk_keys no_keys; /* The checksum reveals a torn write, so no key is needed. */
         struct disk_record r;
         bool torn = false;
 
@@ -126,9 +128,10 @@ static bool any_torn(const struct disk_header *h, uint8_t node, const uint8_t *b
         return torn;
 }
 
-/* Two whole records are what stood there when the second was read: whichever was written before the first was
- * read is one of them or older. A torn one may hide that its sibling, read before, has become old; so both
- * are read until nothing changes (Afek et al., "Atomic Snapshots of Shared Memory": a double collect). */
+/* If both records are intact, one pass is enough: any write that finished before the pass began is one of the
+ * two records, or is older. A torn record, however, may hide the fact that the other record has been
+ * overwritten since it was read. In that case, both records are reread until two passes return the same
+ * bytes. This is the "double collect" of Afek et al., "Atomic Snapshots of Shared Memory". */
 int area_read_records(const struct area *a, const struct disk_header *h, uint8_t node, uint8_t *bytes,
                       size_t ret_n[static 2])
 {
@@ -155,10 +158,11 @@ int area_read_mail(const struct area *a, uint8_t from, uint8_t to, uint8_t *byte
         return read_piece(a, disk_mail_place(from, to), bytes, disk_mail_length, ret_n);
 }
 
-/* --- what else it may be --- */
+/* --- Recognizing foreign data --- */
 
-/* Where file systems and their like leave their mark, to call them by their name. Whatever has none here is
- * found by area_recognise() all the same, but for what stands at the end only (DRBD, old RAID). */
+/* Signatures of file systems and other formats, used to name them in messages. area_recognise() also detects
+ * data that has no entry here, except for metadata that is stored only at the end of the device (DRBD, old
+ * RAID formats). */
 static const struct mark {
         uint32_t at;
         uint8_t n;
@@ -189,7 +193,7 @@ static const struct mark {
 };
 
 #define CHUNK (64 * DISK_BLOCK)
-#define LOOK  (17 * DISK_BLOCK) /* as far as the last mark stands */
+#define LOOK  (17 * DISK_BLOCK) /* Covers the last signature in `marks`. */
 
 static bool has_mark(const struct area *a, char what[static AREA_TEXT])
 {
@@ -198,7 +202,7 @@ static bool has_mark(const struct area *a, char what[static AREA_TEXT])
         memset(bytes, 0, sizeof(bytes));
         for (size_t at = 0; at < LOOK; at += DISK_BLOCK)
                 if (area_read(a, at, bytes + at, DISK_BLOCK) != 0)
-                        break; /* shorter, or not to be read from here on */
+                        break; /* The device ends here, or cannot be read further. */
         for (size_t i = 0; i < sizeof(marks) / sizeof(marks[0]); i++)
                 if (memcmp(bytes + marks[i].at, marks[i].bytes, marks[i].n) == 0) {
                         snprintf(what, AREA_TEXT, "%s", marks[i].name);
@@ -243,7 +247,7 @@ bool area_recognise(const struct area *a, char what[static AREA_TEXT])
         return false;
 }
 
-/* --- whose it is --- */
+/* --- Validating the header --- */
 
 static int judge_header(const struct area *a, const struct disk_header *h, const char *cluster,
                         uint8_t node_count, char why[static AREA_TEXT])

@@ -1,8 +1,8 @@
-/* area.h - the arbiter's disk as an open file: what may be opened, and whole blocks to and from it.
+/* Block I/O on the arbiter disk, which is a shared device or file.
  *
- * Blocking, and slow when the disk is: for the process haven-disk and for `haven disk`, never for the core.
- * Past every cache (O_DIRECT) where the file system permits it, and on the medium when a write returns
- * (O_DSYNC). */
+ * These functions block for as long as the disk takes. They are for helper processes such as haven-disk and
+ * for `haven disk`, and must never be called in haven-core. I/O bypasses the page cache (O_DIRECT) if the
+ * file system permits it, and a write returns only when the data is on the medium (O_DSYNC). */
 #pragma once
 
 #include "disk/format.h"
@@ -16,32 +16,36 @@
 struct area {
         int fd;
         bool block_device;
-        bool direct;    /* false: through the page cache; good for this kernel alone */
-        uint64_t bytes; /* of the device or file */
+        bool direct;    /* If false, I/O uses the page cache and is coherent only within this machine. */
+        uint64_t bytes; /* Size of the device or file. */
 };
 
-/* 0, or a negative errno with the reason in `why`. `write` false: for looking at it only. */
+/* Opens the disk, read-only unless `write` is set. Returns 0, or a negative errno with an explanation in
+ * `why`. */
 int area_open(struct area *a, const char *path, bool write, char why[static AREA_TEXT]);
 void area_close(struct area *a);
 
-/* `at` and `n` are whole blocks, `bytes` is aligned to one. All of it, or a negative errno (-ENODATA: past
- * the end). */
+/* Read or write exactly `n` bytes at offset `at`. Both must be multiples of DISK_BLOCK, and `bytes` must be
+ * aligned to DISK_BLOCK. Return 0 or a negative errno, which is -ENODATA for a read past the end. */
 int area_read(const struct area *a, uint64_t at, uint8_t *bytes, size_t n);
 int area_write(const struct area *a, uint64_t at, const uint8_t *bytes, size_t n);
 
-/* Whose area it is. 0; -EINVAL when it is none of this cluster's with room for so many nodes, -errno when it
- * cannot be read: then `why` says what it is, and what would be right. */
+/* Reads the header and verifies that the disk belongs to `cluster` and has room for `node_count` nodes.
+ * Returns 0 if so, -EINVAL if not, or another negative errno if the read fails. On error, `why` explains the
+ * problem and the remedy. */
 int area_identify(const struct area *a, const char *cluster, uint8_t node_count,
                   struct disk_header *ret_header, char why[static AREA_TEXT]);
 
-/* Both records of a node as they stood at one moment: `bytes` has room for two of DISK_RECORD. 0, or a
- * negative errno (-EAGAIN: they were written faster than they could be read). */
+/* Reads a consistent snapshot of both records of `node`. `bytes` must hold 2 * DISK_RECORD bytes, and `ret_n`
+ * receives the two lengths. Returns 0 or a negative errno, which is -EAGAIN if the records kept changing
+ * during the reads. */
 int area_read_records(const struct area *a, const struct disk_header *h, uint8_t node, uint8_t *bytes,
                       size_t ret_n[static 2]);
-/* The mail of one node to another; *ret_n bytes of it. */
+/* Reads the message from node `from` to node `to`, and stores its length in `ret_n`. Returns 0 or a negative
+ * errno. */
 int area_read_mail(const struct area *a, uint8_t from, uint8_t to, uint8_t *bytes, size_t *ret_n);
 
-/* What stands on a device that is no arbiter's: "an ext4 file system", "a partition table", or that there is
- * something. False: it is blank, as far as an area could ever reach, or an arbiter's with a damaged header.
- * Reads only, up to 10 MB. */
+/* Returns true if the device contains foreign data, and describes that data in `what` (for example "an XFS
+ * file system" or "a partition table"). Returns false if the device is blank up to the largest possible size
+ * of an area, or begins with an arbiter header, even a damaged one. Reads up to 10 MB and writes nothing. */
 bool area_recognise(const struct area *a, char what[static AREA_TEXT]);

@@ -1,3 +1,5 @@
+/* The haven-core side of the disk arbiter. It supervises the helper process haven-disk and passes it the
+ * voter's operations, one at a time, through shared memory. */
 #include "disk/disk.h"
 
 #include "base/duration.h"
@@ -18,12 +20,14 @@
 #include <time.h>
 #include <unistd.h>
 
-#define RETRY_MS     1000 /* before haven-disk is started again */
+#define RETRY_MS     1000 /* Delay before haven-disk is restarted. */
 #define LEAVE_MS     60000
-#define SLOW_TICK_MS 250 /* how often an operation under way is looked at */
-/* So long a disk may be silent before people are told; what it decides is decided by the leases. */
+#define SLOW_TICK_MS 250 /* How often a running operation is checked for a hang. */
+/* An operation that takes longer than this is reported to the operator. This limit affects no cluster
+ * decision; those depend only on the leases. */
 #define SILENCE_TOLD span_s(2)
-/* In normal operation no votes are written, so a test write shows whether one could be. */
+/* No votes are written in normal operation, so a periodic test write checks that the disk is still
+ * writable. */
 #define WRITE_TEST_INTERVAL span_s(20)
 #define WRITE_TEST_RETRY    span_s(3)
 
@@ -38,17 +42,17 @@ struct disk {
 
         enum disk_phase phase;
         struct child *child;
-        struct child_talk talk; /* with it */
+        struct child_talk talk; /* Socket to haven-disk. */
         uv_timer_t *timer;
-        uint32_t number; /* of the operation under way or done last */
-        instant began;   /* it; or when the process was started */
+        uint32_t number; /* Sequence number of the current or last operation. */
+        instant began;   /* Start time of that operation, or of the process. */
         bool works, told, started;
-        enum disk_fault fault; /* why the disk does not work */
-        bool vote_needed;      /* the latest request was more than ARBITER_WATCH */
-        bool wrote_mail;       /* in the current operation */
-        int write_error;       /* of the latest write of any kind: 0 or a negative errno */
+        enum disk_fault fault; /* Why the disk does not work. */
+        bool vote_needed;      /* The latest request was not just ARBITER_WATCH. */
+        bool wrote_mail;       /* The current operation writes a packet. */
+        int write_error;       /* Result of the latest write of any type: 0 or a negative errno. */
         instant write_test_due;
-        uint8_t slots; /* of the area; 0: not opened yet */
+        uint8_t slots; /* Number of node slots on the disk, or 0 if not opened yet. */
         char text[AREA_TEXT + 64];
 
         bool mail_waits[DISK_NODES_MAX];
@@ -56,7 +60,7 @@ struct disk {
         uint8_t mail[DISK_NODES_MAX][DISK_MAIL_MAX];
         uint64_t mail_number;
         uint64_t got_number[DISK_NODES_MAX];
-        instant mail_due; /* mail waits until then, so that a burst becomes one write */
+        instant mail_due; /* Packets wait until this time, so that a burst becomes one write. */
 };
 
 static void process_start(struct disk *d);
@@ -75,7 +79,7 @@ static void set_state(struct disk *d, enum disk_fault fault, const char *text)
                 d->setup.on_state(d->setup.user, works, d->text);
 }
 
-/* --- the process --- */
+/* --- The haven-disk process --- */
 
 static void process_forget(struct disk *d)
 {
@@ -155,7 +159,7 @@ static void process_start(struct disk *d)
         d->x->test_error = 0;
         d->phase = DISK_STARTING;
         d->began = instant_now();
-        /* an operation that the process before did not finish: nothing of it counts */
+        /* Reset the voter, to discard any operation that the previous process did not finish. */
         disk_voter_init(&d->voter, d->setup.self, d->setup.node_count, d->setup.writer, d->setup.interval,
                         d->began);
         int error = process_open(d);
@@ -171,7 +175,7 @@ static void process_start(struct disk *d)
         wait_ms(d, RETRY_MS);
 }
 
-/* --- operations --- */
+/* --- Disk operations --- */
 
 static size_t record_encode(struct disk *d, struct disk_record *r)
 {
@@ -218,12 +222,12 @@ static bool operation_begin(struct disk *d)
         d->x->write_which = op.which;
         d->x->write_n = op.write ? (uint32_t)record_encode(d, &op.record) : 0;
         fill_mail(d);
-        /* The test is added only to an operation whose result no request waits for. */
+        /* Add the write test only to an operation whose result no request is waiting for. */
         d->x->test_write = !op.write && !d->wrote_mail && !d->vote_needed && d->voter.usable &&
                            d->voter.op.question.ask == ARBITER_NOTHING &&
                            instant_reached(now, d->write_test_due);
         if (send(d->talk.socket, &d->number, sizeof(d->number), MSG_NOSIGNAL) == -1)
-                return false; /* it is dead: its exit is told by itself */
+                return false; /* haven-disk has exited; on_exit_of() handles that. */
         return true;
 }
 
@@ -284,7 +288,8 @@ static void find_records(struct disk *d, struct voter_result *r)
         }
 }
 
-/* A key that is to go seals a record of ours still: nobody could read that without it. */
+/* Returns true if one of this node's records is still authenticated with a key that is being retired. No node
+ * could read that record once the key is removed. */
 static bool own_is_stale(const struct disk *d)
 {
         const struct exchange *x = d->x;
@@ -335,7 +340,8 @@ static enum disk_fault classify(const struct disk *d, const struct voter_result 
         return DISK_FAULT_CONTENT;
 }
 
-/* Any write serves as a write test. */
+/* Records the result of the operation's write, and schedules the next write test. Any write counts as a
+ * test. */
 static void record_writes(struct disk *d)
 {
         const struct exchange *x = d->x;
@@ -352,7 +358,7 @@ static void record_writes(struct disk *d)
 
 static void operation_done(struct disk *d)
 {
-        static struct voter_result r; /* large, and of one thread */
+        static struct voter_result r; /* Static because it is large; only one thread runs this. */
         struct exchange *x = d->x;
         struct arbiter_answer answer;
         char text[VOTER_TEXT + 64];
@@ -373,8 +379,9 @@ static void operation_done(struct disk *d)
                 d->setup.on_answer(d->setup.user, &answer, asked, d->voter.text);
         if (r.read)
                 deliver_mail(d);
-        d->phase =
-                DISK_IDLE; /* only now: what the callbacks ask for must not overwrite what they were given */
+        /* Become idle only after the callbacks. Otherwise a request from a callback could start an operation
+         * that overwrites the data passed to the callback. */
+        d->phase = DISK_IDLE;
 }
 
 static void on_word(struct disk *d, const struct exchange_word *word)
@@ -410,7 +417,7 @@ static void on_socket(uv_poll_t *poll, int status, int events)
 
         ssize_t n = recv(d->talk.socket, &word, sizeof(word), MSG_DONTWAIT);
         if (n == 0 || (n == -1 && errno != EAGAIN && errno != EINTR)) {
-                uv_poll_stop(poll); /* its exit is told by itself */
+                uv_poll_stop(poll); /* haven-disk has exited; on_exit_of() handles that. */
                 return;
         }
         if (n == (ssize_t)sizeof(word))
@@ -418,7 +425,7 @@ static void on_socket(uv_poll_t *poll, int status, int events)
         settle(d);
 }
 
-/* --- for the core --- */
+/* --- Interface for haven-core --- */
 
 static void on_timer_closed(uv_handle_t *handle)
 {
@@ -484,7 +491,7 @@ void disk_free(struct disk *d)
         if (!d)
                 return;
         if (d->child)
-                child_forget(d->child, LEAVE_MS); /* it ends when it sees the socket closed */
+                child_forget(d->child, LEAVE_MS); /* haven-disk exits when its socket is closed. */
         process_forget(d);
         if (d->timer)
                 uv_close((uv_handle_t *)d->timer, on_timer_closed);
@@ -520,7 +527,8 @@ int disk_mail(struct disk *d, uint8_t to, const uint8_t *bytes, size_t n)
         memcpy(d->mail[to], bytes, n);
         d->mail_n[to] = (uint16_t)n;
         d->mail_waits[to] = true;
-        /* the first goes at once; what follows within a quarter of an interval goes together */
+        /* Start the write at once, unless an operation began less than a quarter of an interval ago. In that
+         * case wait, so that the packets of a burst are written together. */
         d->mail_due = instant_add(d->began, span_us(d->setup.interval.us / 4));
         settle(d);
         return d->works ? 0 : -EIO;

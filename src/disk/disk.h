@@ -1,7 +1,9 @@
-/* disk.h - the disk arbiter as the core sees it: questions in, answers out, and packets for other nodes.
+/* haven-core's interface to the disk arbiter. It passes requests (struct arbiter_question) to the disk,
+ * returns the answers, and carries packets ("mail") between nodes.
  *
- * Runs the voter (voter.h) over the process haven-disk, which does the reading and writing. Nothing here
- * waits for the disk: a disk that hangs leaves questions unanswered, and status says since when. */
+ * This module runs the voting algorithm (voter.h), and the helper process haven-disk does the I/O. No
+ * function here waits for the disk. If the disk hangs, requests stay unanswered, and the status reports that
+ * the disk does not respond. */
 #pragma once
 
 #include "base/instant.h"
@@ -15,45 +17,53 @@ struct disk;
 
 struct disk_setup {
         uv_loop_t *loop;
-        const char *program; /* haven-disk; NULL: the installed one */
+        const char *program; /* Path of haven-disk. */
         const char *device;
-        const char *lock; /* a file of this node's: held by the haven-disk that may write */
+        const char *lock; /* A local lock file. Only the haven-disk process that holds it may write. */
         const char *cluster;
         uint8_t self;
         uint8_t node_count;
         struct incarnation writer;
-        span interval; /* between readings in peace */
+        span interval; /* Time between reads in normal operation. */
         struct disk_keys keys;
-        /* Callbacks may ask and mail, and may not free. Answer to the newest question, asked at `asked`; `a`
-         * and its document are valid until it returns. */
+        /* The callbacks may call disk_ask() and disk_mail(), but not disk_free().
+         *
+         * `on_answer` delivers the answer to the latest request, which was issued at `asked`. `a` and its
+         * document are valid only during the call. */
         void (*on_answer)(void *user, const struct arbiter_answer *a, instant asked, const char *text);
-        /* A packet that `from` has left for us, once. NULL: nobody reads mail. */
+        /* Delivers a packet from node `from`, once per packet. If NULL, packets are ignored. */
         void (*on_mail)(void *user, uint8_t from, const uint8_t *bytes, size_t n, instant received);
-        /* The disk works again, or does not, and why. */
+        /* Reports that the disk has started or stopped working. `text` gives the reason. */
         void (*on_state)(void *user, bool works, const char *text);
         void *user;
 };
 
-/* Copies the texts. 0 or a negative errno. */
+/* Creates the arbiter without accessing the disk. Copies the strings in `setup`. Returns 0 or a negative
+ * errno. */
 int disk_new(const struct disk_setup *setup, struct disk **ret_disk);
-/* From now on: our number is ours for certain, and what is written under it cannot be another's. Once; that
- * the process cannot be started is on_state's to tell. */
+/* Starts haven-disk. Call this only when this node's number is certain, so that the node cannot write into
+ * the area of another node. Further calls have no effect. A failure to start the process is reported through
+ * `on_state`. */
 void disk_start(struct disk *d);
-/* How many nodes the area has room for; 0: it was not opened yet. */
+/* Returns the number of nodes that the disk has room for, or 0 if the disk has not been opened yet. */
 uint8_t disk_slots(const struct disk *d);
-/* No callback any more; the process ends when the write under way has. */
+/* Frees the arbiter, after which no callback is called. haven-disk exits once its current write has
+ * finished. */
 void disk_free(struct disk *d);
-/* How often it is read from now on. */
+/* Changes the time between reads. */
 void disk_set_interval(struct disk *d, span interval);
 
-/* The first seals from now on, all are accepted. What this node has on the disk is sealed anew. */
+/* Replaces the keys. The first key authenticates new records, and all keys are accepted when reading. This
+ * node's records on the disk are rewritten with the first key. */
 void disk_set_keys(struct disk *d, const struct disk_keys *keys);
 
-/* A later question replaces one that was not taken up yet. */
+/* Submits a request. It replaces an earlier request that has not been started yet. */
 void disk_ask(struct disk *d, const struct arbiter_question *question);
-/* The newest packet for that node replaces one before. 0, -EMSGSIZE, or -EIO while the disk does not work. */
+/* Queues a packet for node `to`, replacing any packet that has not been written yet. Returns 0, -EMSGSIZE, or
+ * -EIO while the disk does not work. */
 int disk_mail(struct disk *d, uint8_t to, const uint8_t *bytes, size_t n);
 
-/* For status: "answers in 3ms", "has not answered for 12s". Returns `text`. */
+/* Describes the disk for the status output, for example "DEVICE responds in 3ms" or "DEVICE has not responded
+ * for 12s". Returns `text`. */
 const char *disk_describe(const struct disk *d, char *text, size_t size);
 bool disk_works(const struct disk *d);

@@ -1,12 +1,13 @@
-/* disk_main.c - haven-disk: reads and writes the arbiter's disk for the core, which a disk must never hold
- * up.
+/* The haven-disk helper program. It reads and writes the arbiter disk on behalf of haven-core, which must
+ * never block on a disk.
  *
- * Started by the core, never by hand: haven-disk DEVICE LOCK CLUSTER NODES SELF. It opens the device, waits
- * until the haven-disk before it is gone, gives up every privilege, and does one operation after the other.
+ * Only haven-core starts it, as: haven-disk DEVICE LOCK CLUSTER NODES SELF. The program opens the device,
+ * waits until the previous haven-disk has exited, drops all privileges, and then performs one operation at a
+ * time.
  *
- * At most one write of a node may be on its way (rules.md rule 22), whatever is killed and started again:
- * it is made here, synchronously, by the holder of the lock. A process in the midst of a write does not end
- * before the kernel has the end of that write, and the lock goes with its last breath. */
+ * A node may have at most one write in progress, even across crashes and restarts (rules.md rule 22). All
+ * writes are therefore synchronous, and are made by the process that holds the lock. A process cannot exit in
+ * the middle of a write, and the kernel releases the lock only when the process exits. */
 #include "base/instant.h"
 #include "base/log.h"
 #include "base/privilege.h"
@@ -29,11 +30,12 @@ struct disk {
         struct exchange *x;
         struct area area;
         uint8_t self;
-        uint8_t node_count; /* that we know of: their mail is read; */
-        uint8_t slots;      /* the records of all, for somebody may know more nodes than we do */
+        uint8_t node_count; /* Nodes that this node knows. Their messages are read. */
+        /* Slots on the disk. All their records are read, because another node may know more nodes. */
+        uint8_t slots;
 };
 
-/* False: the core is gone. */
+/* Sends a status word to haven-core. Returns false if haven-core has gone away. */
 static bool tell(enum exchange_state state, uint32_t number)
 {
         struct exchange_word word = {.state = state, .number = number};
@@ -49,14 +51,15 @@ static int lock_wait(const char *path)
         if (fd == -1)
                 return -errno;
         if (flock(fd, LOCK_EX | LOCK_NB) == 0)
-                return 0; /* held until this process ends */
+                return 0; /* The lock is held until this process exits. */
         tell(EXCHANGE_WAITING, 0);
         while ((r = flock(fd, LOCK_EX)) == -1 && errno == EINTR)
                 ;
         return r == -1 ? -errno : 0;
 }
 
-/* That of the area which it was opened as: prepared anew, it would have forgotten what was promised. */
+/* Returns -ESTALE if the header no longer has the UUID that it had when the disk was opened. A reinitialized
+ * disk has lost the votes that were stored on it. */
 static int same_area(struct disk *d)
 {
         static _Alignas(DISK_BLOCK) uint8_t block[DISK_BLOCK];
@@ -118,7 +121,7 @@ static int serve(struct disk *d)
                 if (n == -1 && errno == EINTR)
                         continue;
                 if (n != (ssize_t)sizeof(number))
-                        return 0; /* the core is gone */
+                        return 0; /* haven-core has gone away. */
                 operate(d);
                 if (!tell(EXCHANGE_DONE, number))
                         return 0;
@@ -186,6 +189,5 @@ int main(int argc, char **argv)
                 log_error("disk: initialization failed: %s", strerror(errno));
                 return 1;
         }
-        /* the core's lease must not wait for other programs' turn at the processor or the disk */
         return run(&d, argv);
 }

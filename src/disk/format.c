@@ -1,3 +1,5 @@
+/* Encodes and decodes the header, records and messages of the arbiter disk, for haven-core, the disk helpers
+ * and `haven disk`. */
 #include "disk/format.h"
 
 #include "base/bytes.h"
@@ -10,12 +12,12 @@
 
 #define RECORD_MAGIC 0x48564452U /* "HVDR" */
 #define MAIL_MAGIC   0x4856444dU /* "HVDM" */
-#define CHECKSUM     16          /* BLAKE2b-128 over everything before and behind it */
+#define CHECKSUM     16          /* Size of the BLAKE2b-128 checksum, which covers all other bytes. */
 #define TAG          32
 
 static_assert(DISK_RECORD - DISK_RECORD_HEAD >= DOCUMENT_BYTES_MAX, "the longest document fits");
 
-/* Where checksum and tag stand in a record's head; both are zero while they are made. */
+/* Offsets of the checksum and the authentication tag. Neither field is part of its own digest. */
 #define RECORD_CHECKSUM (DISK_RECORD_HEAD - CHECKSUM)
 #define RECORD_TAG      (RECORD_CHECKSUM - TAG)
 #define MAIL_CHECKSUM   (DISK_MAIL_HEAD - CHECKSUM)
@@ -75,7 +77,8 @@ static bool is_zero(const uint8_t *bytes, size_t n)
         return sodium_is_zero(bytes, n);
 }
 
-/* Over the whole of it but the `size` bytes at `at`, which are what is being made or compared. */
+/* Computes a BLAKE2b digest of `bytes`, skipping the `size` bytes at offset `at` where the digest is stored.
+ * `key` may be NULL. */
 static void digest(const uint8_t *bytes, size_t n, size_t at, size_t size, const uint8_t *key, uint8_t *to)
 {
         crypto_generichash_state s;
@@ -94,7 +97,7 @@ static bool digest_right(const uint8_t *bytes, size_t n, size_t at, size_t size,
         return sodium_memcmp(is, bytes + at, size) == 0;
 }
 
-/* --- header --- */
+/* --- Header --- */
 
 void disk_header_encode(const struct disk_header *h, uint8_t block[static DISK_BLOCK])
 {
@@ -136,7 +139,7 @@ enum disk_refusal disk_header_decode(const uint8_t block[static DISK_BLOCK], str
         return DISK_OK;
 }
 
-/* --- records --- */
+/* --- Records --- */
 
 size_t disk_record_encode(const struct disk_record *r, const uint8_t uuid[static DISK_UUID],
                           const struct disk_keys *keys, uint8_t bytes[static DISK_RECORD])
@@ -169,7 +172,8 @@ size_t disk_record_encode(const struct disk_record *r, const uint8_t uuid[static
         return n;
 }
 
-/* Magic, version and length stand where they stand for ever. */
+/* Returns the length of a record or message, given its first block. The magic, version and length fields have
+ * the same position in all format versions. */
 static size_t length_of(const uint8_t *block, uint32_t magic, size_t head, size_t most)
 {
         struct reader r;
@@ -186,7 +190,8 @@ size_t disk_record_length(const uint8_t block[static DISK_BLOCK])
         return length_of(block, RECORD_MAGIC, DISK_RECORD_HEAD, DISK_RECORD);
 }
 
-/* The tag is made before the checksum stands there. */
+/* Verifies the authentication tag. The tag was computed before the checksum, so the checksum is zeroed for
+ * the comparison. */
 static bool tag_right(const uint8_t *bytes, size_t n, const struct disk_keys *keys)
 {
         uint8_t copy[DISK_RECORD];
@@ -260,7 +265,8 @@ enum disk_refusal disk_newest(const uint8_t *const bytes[static 2], const size_t
         for (unsigned i = 0; i < 2; i++)
                 if (is[i] != DISK_OK && is[i] != DISK_BLANK && is[i] != DISK_TORN)
                         return is[i];
-        if (is[0] != DISK_OK && is[1] != DISK_OK) /* torn beside blank: the very first write was cut */
+        /* One torn and one blank record mean that the node's first write was interrupted. */
+        if (is[0] != DISK_OK && is[1] != DISK_OK)
                 return is[0] == DISK_TORN && is[1] == DISK_TORN ? DISK_TORN : DISK_BLANK;
         unsigned newest = is[0] != DISK_OK || (is[1] == DISK_OK && r[1].seq > r[0].seq);
         *ret_record = r[newest];
@@ -268,7 +274,7 @@ enum disk_refusal disk_newest(const uint8_t *const bytes[static 2], const size_t
         return DISK_OK;
 }
 
-/* --- mail --- */
+/* --- Messages --- */
 
 size_t disk_mail_encode(uint64_t number, const uint8_t uuid[static DISK_UUID], const uint8_t *packet,
                         size_t n, uint8_t bytes[static DISK_MAIL])

@@ -1,16 +1,16 @@
-/* format.h - the bytes of the arbiter's disk: a header, and for each node an area that it alone writes.
+/* The format of the arbiter disk: a header, followed by one area per node that only this node writes.
  *
- *     0                  header block: whose area this is
- *     DISK_SCRATCH       a block that `haven disk measure` writes and nobody reads
- *     DISK_AREA_START    area of node 0, node 1, ... (order of the sorted membership), DISK_AREA each:
- *         record 0, record 1     the node's vote in the arbiter's name; written in turn, so that a write that
- *                                was torn leaves the one before it
- *         mail to node 0, 1, ... the newest packet for that node (the disk as a link)
+ *     0                  header block, which identifies the cluster
+ *     DISK_SCRATCH       a block for test writes, which is never read
+ *     DISK_AREA_START    areas of node 0, node 1, ... (in sorted membership order), DISK_AREA bytes each:
+ *         record 0, record 1     the node's ballot or lease renewal; written alternately, so that a
+ *                                torn write leaves the previous record intact
+ *         mail to node 0, 1, ... the latest packet for that node (the disk as a heartbeat link)
  *
- * Everything is written in whole blocks of 4096 bytes. A record counts only if its checksum, its place and
- * the identity of the area are right. The checksum finds torn writes; the tag, keyed with the cluster's key,
- * says that one of ours wrote it. docs/protocol-arbiters.md shows all of it byte by byte. Plain data, no system call.
- */
+ * All writes are whole blocks of 4096 bytes. A record is valid only if its checksum, its position and the
+ * disk's UUID are correct. The checksum detects torn writes. The authentication tag, which is keyed with the
+ * cluster key, proves that a cluster node wrote the record. docs/protocol-arbiters.md specifies every byte.
+ * These functions make no system calls. */
 #pragma once
 
 #include "cluster/document.h"
@@ -24,14 +24,14 @@
 #define DISK_VERSION      1
 #define DISK_BLOCK        4096
 #define DISK_UUID         16
-#define DISK_CLUSTER      32               /* of the cluster's name, with the end */
-#define DISK_NODES_MAX    16               /* as many as a configuration may have */
-#define DISK_RECORD_HEAD  256              /* the document stands behind it */
-#define DISK_RECORD       (8 * DISK_BLOCK) /* head and the longest document */
-#define DISK_MAIL         (8 * DISK_BLOCK) /* head and the longest packet */
+#define DISK_CLUSTER      32               /* Size of the cluster name, including the terminating NUL. */
+#define DISK_NODES_MAX    16               /* The most nodes that a configuration may have. */
+#define DISK_RECORD_HEAD  256              /* The replicated state follows this header. */
+#define DISK_RECORD       (8 * DISK_BLOCK) /* Holds the header and the largest replicated state. */
+#define DISK_MAIL         (8 * DISK_BLOCK) /* Holds the header and the largest packet. */
 #define DISK_MAIL_HEAD    64
 #define DISK_MAIL_MAX     (DISK_MAIL - DISK_MAIL_HEAD)
-#define DISK_SCRATCH      DISK_BLOCK /* a block for measuring: nobody reads it */
+#define DISK_SCRATCH      DISK_BLOCK /* A block for test writes, which is never read. */
 #define DISK_AREA_START   (16 * DISK_BLOCK)
 #define DISK_AREA         (2 * DISK_RECORD + DISK_NODES_MAX * DISK_MAIL)
 #define DISK_BYTES(nodes) ((uint64_t)DISK_AREA_START + (uint64_t)(nodes)*DISK_AREA)
@@ -39,46 +39,50 @@
 #define DISK_KEYS_MAX     2
 
 struct disk_header {
-        uint8_t uuid[DISK_UUID]; /* of this area: what an earlier one left on the same disk is void */
+        uint8_t uuid[DISK_UUID]; /* Invalidates the records from an earlier initialization of the disk. */
         char cluster[DISK_CLUSTER];
         uint8_t node_count;
-        uint64_t made; /* seconds since 1970, for people */
+        uint64_t made; /* Creation time in seconds since 1970, for information only. */
 };
 
 enum disk_kind {
-        DISK_BALLOT = 1, /* wants the arbiter's vote for itself in `term` */
-        DISK_RENEWAL,    /* leads `term` and goes on leading */
+        DISK_BALLOT = 1, /* The node requests the arbiter's vote in `term`. */
+        DISK_RENEWAL,    /* The node is the leader of `term` and renews its lease. */
 };
 
-/* What a node has written about the arbiter's vote. */
+/* A node's claim on the arbiter's vote. */
 struct disk_record {
         uint8_t node;
         enum disk_kind kind;
         struct incarnation writer;
-        uint64_t seq; /* counts up over all lives of the node */
+        uint64_t seq; /* Increases with every write, also across restarts of the node. */
         uint32_t term;
-        struct version version; /* of the document that stands in it */
-        uint64_t written;       /* seconds since 1970, for people */
-        span promise; /* so long binds it whoever reads it (in ms, rounded up); 0: the cluster's D */
+        struct version version; /* Version of `document`. */
+        uint64_t written;       /* Seconds since 1970, for information only. */
+        /* How long a reader must wait before overriding this record. Stored in milliseconds, rounded up. 0
+         * means the cluster's failure timeout. */
+        span promise;
         uint16_t document_n;
-        const uint8_t *document; /* as document_encode() made it; decoded: points into the bytes */
+        /* The replicated state from document_encode(). After decoding, this points into the input buffer. */
+        const uint8_t *document;
 };
 
 enum disk_refusal {
         DISK_OK,
-        DISK_BLANK,    /* nothing was ever written there */
-        DISK_NOT_OURS, /* something else stands there, or a record of another area or node */
-        DISK_FUTURE,   /* a later release wrote it */
-        DISK_TORN,     /* the checksum is wrong: a write was cut, or is under way */
-        DISK_FORGED,   /* the tag is wrong: not made with this cluster's key */
-        DISK_BAD,      /* values that cannot be */
+        DISK_BLANK,    /* Nothing has been written there. */
+        DISK_NOT_OURS, /* Foreign data, or a record of another disk or node. */
+        DISK_FUTURE,   /* Written by a newer release. */
+        DISK_TORN,     /* Checksum mismatch: a write was interrupted or is in progress. */
+        DISK_FORGED,   /* Authentication tag mismatch: not written with this cluster's key. */
+        DISK_BAD,      /* A field has an invalid value. */
 };
 const char *disk_refusal_text(enum disk_refusal refusal);
-/* The stable value of "state" in `haven disk show --json`. */
+/* Returns the stable value of "state" in `haven disk show --json`. */
 const char *disk_refusal_name(enum disk_refusal refusal);
 
-/* Derived from the key file's secrets and the cluster's name; the first one seals, any of them opens. Zero
- * keys: nothing is sealed or asked for a seal (`haven disk show` without a key). */
+/* The keys that authenticate records, derived from the secrets in the key file and the cluster name. The
+ * first key is used for writing, and any key is accepted when reading. With zero keys, tags are neither
+ * written nor verified (`haven disk show` without a key). */
 struct disk_keys {
         size_t count;
         uint8_t key[DISK_KEYS_MAX][DISK_KEY];
@@ -86,30 +90,33 @@ struct disk_keys {
 void disk_key_derive(const uint8_t secret[static DISK_KEY], const char *cluster,
                      uint8_t ret_key[static DISK_KEY]);
 
+/* Return the byte offset of a node's record (`which` is 0 or 1), and of its message to another node. */
 uint64_t disk_record_place(uint8_t node, unsigned which);
 uint64_t disk_mail_place(uint8_t from, uint8_t to);
 
 void disk_header_encode(const struct disk_header *h, uint8_t block[static DISK_BLOCK]);
 enum disk_refusal disk_header_decode(const uint8_t block[static DISK_BLOCK], struct disk_header *ret_header);
 
-/* Fills whole blocks; the number of bytes to be written. */
+/* Encodes a record, padded to whole blocks. Returns the number of bytes to write. */
 size_t disk_record_encode(const struct disk_record *r, const uint8_t uuid[static DISK_UUID],
                           const struct disk_keys *keys, uint8_t bytes[static DISK_RECORD]);
-/* How many bytes the record has whose first block this is; one block if it is none. */
+/* Returns the length of the record that begins with `block`, or DISK_BLOCK if the block does not begin a
+ * record. */
 size_t disk_record_length(const uint8_t block[static DISK_BLOCK]);
 enum disk_refusal disk_record_decode(const uint8_t *bytes, size_t n, const uint8_t uuid[static DISK_UUID],
                                      uint8_t node, const struct disk_keys *keys,
                                      struct disk_record *ret_record);
 
-/* The newer of a node's two records. DISK_OK or DISK_BLANK; any other answer means that what the node wrote
- * last cannot be told, and nothing may be concluded. A torn record beside a good one is what a write that was
- * cut leaves: it never took place. */
+/* Selects the newer of a node's two records. Returns DISK_OK, or DISK_BLANK if the node has never completed a
+ * write. Any other result means that the node's latest write is unknown, and the caller must draw no
+ * conclusions. A torn record next to an intact one is the result of an interrupted write, which is treated as
+ * if it had never happened. */
 enum disk_refusal disk_newest(const uint8_t *const bytes[static 2], const size_t n[static 2],
                               const uint8_t uuid[static DISK_UUID], uint8_t node,
                               const struct disk_keys *keys, struct disk_record *ret_record,
                               unsigned *ret_which);
 
-/* Mail: a sealed packet as it is. The number of bytes to be written. */
+/* Encodes a message that carries an already encrypted packet. Returns the number of bytes to write. */
 size_t disk_mail_encode(uint64_t number, const uint8_t uuid[static DISK_UUID], const uint8_t *packet,
                         size_t n, uint8_t bytes[static DISK_MAIL]);
 size_t disk_mail_length(const uint8_t block[static DISK_BLOCK]);

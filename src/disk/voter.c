@@ -1,3 +1,5 @@
+/* Decides when a node writes a ballot or a lease renewal to the arbiter disk, and derives the disk's vote
+ * from the records that it reads. Runs in haven-core; voter.h explains the algorithm. */
 #include "disk/voter.h"
 
 #include <assert.h>
@@ -42,12 +44,12 @@ void disk_voter_ask(struct disk_voter *v, const struct arbiter_question *questio
         if (!question->document)
                 return;
         int n = document_encode(question->document, v->asked_document, sizeof(v->asked_document));
-        assert(n > 0); /* DOCUMENT_BYTES_MAX holds the longest */
+        assert(n > 0); /* DOCUMENT_BYTES_MAX is enough for any replicated state. */
         v->asked_document_n = (uint16_t)n;
         v->question.newest = question->document->version;
 }
 
-/* --- what the records say --- */
+/* --- Evaluating the records --- */
 
 static bool is_self(const struct disk_voter *v, uint8_t node)
 {
@@ -71,7 +73,8 @@ static uint32_t known_term(const struct disk_voter *v)
         return own > others ? own : others;
 }
 
-/* Since then nobody's lease was renewed: not another's, whose record would have changed, and not ours. */
+/* Returns a time after which no node, including this one, has renewed its lease. Any renewal would have
+ * changed a record. */
 static instant last_change(const struct disk_voter *v)
 {
         instant at = INSTANT_LONG_AGO;
@@ -81,8 +84,10 @@ static instant last_change(const struct disk_voter *v)
         return at;
 }
 
-/* A leader that renews is let be: its next renewal is due in an interval and then takes what an operation
- * takes; where its promises outlast the nodes', so much longer, for nothing is taken from it before. */
+/* Returns true if another node is an active leader, which must not be challenged. A leader's next renewal is
+ * due after one interval and then takes as long as an operation. If the leader's promise is longer than the
+ * failure timeout, the leader counts as active for at least the difference, because no node could take over
+ * sooner anyway. */
 static bool leader_is_near(const struct disk_voter *v, const struct arbiter_question *q, instant now)
 {
         span near = span_max(q->election, span_add(v->interval, span_times(v->took, 2)));
@@ -96,7 +101,8 @@ static bool leader_is_near(const struct disk_voter *v, const struct arbiter_ques
         return false;
 }
 
-/* How long what others wrote may bind the disk still. What we promised ourselves is no longer than D. */
+/* Returns how much longer the records of other nodes must not be overridden. This node's own promise binds it
+ * for no longer than the failure timeout, and is left out. */
 static span promised(const struct disk_voter *v, instant now)
 {
         span left = SPAN_ZERO;
@@ -113,7 +119,8 @@ static void remember(struct voter_peer *p, const struct disk_record *r)
         p->there = true;
         p->writer = r->writer;
         p->seq = r->seq;
-        p->term = r->term > p->term ? r->term : p->term; /* what was promised stays promised */
+        /* The term never decreases, because a vote cannot be withdrawn. */
+        p->term = r->term > p->term ? r->term : p->term;
         p->kind = r->kind;
         p->version = r->version;
         p->written = r->written;
@@ -128,7 +135,7 @@ static void note_document(struct disk_voter *v, const struct disk_record *r)
         v->newest_readable = document_decode(r->document, r->document_n, &v->newest_document) == 0;
 }
 
-/* Of an earlier life: we go on from it. */
+/* Resumes from the record that an earlier incarnation of this node wrote. */
 static void take_over_own(struct disk_voter *v, const struct disk_record *r, unsigned which, instant ended)
 {
         remember(&v->of[v->self], r);
@@ -148,7 +155,7 @@ static bool observe_own(struct disk_voter *v, const struct voter_result *result)
 
         if (there)
                 note_document(v, r);
-        /* until we have written, the last write of an earlier life may still arrive */
+        /* Until this incarnation has written, the last write of an earlier incarnation may still arrive. */
         if (!v->written) {
                 if (there)
                         take_over_own(v, r, result->found[v->self].which, result->read_ended);
@@ -175,7 +182,8 @@ static void observe(struct disk_voter *v, uint8_t node, const struct voter_resul
                        (!p->there || p->seq != r->seq || p->writer.boot != r->writer.boot ||
                         p->writer.core != r->writer.core);
 
-        /* any change counts, whatever it says: it may have come at any time up to now (rule 21) */
+        /* Any change counts, whatever its content, and may have happened as late as the end of this read
+         * (rule 21). */
         if (!v->ready || changed)
                 p->changed = result->read_ended;
         if (!changed)
@@ -186,7 +194,7 @@ static void observe(struct disk_voter *v, uint8_t node, const struct voter_resul
         note_document(v, r);
 }
 
-/* False if nothing may be concluded from it. */
+/* Processes all records that were read. Returns false if they are invalid and allow no conclusion. */
 static bool observe_all(struct disk_voter *v, const struct voter_result *result)
 {
         for (uint8_t i = 0; i < v->node_count; i++)
@@ -204,9 +212,9 @@ static bool observe_all(struct disk_voter *v, const struct voter_result *result)
         return true;
 }
 
-/* --- deciding --- */
+/* --- Deciding --- */
 
-/* Why `term` cannot be had, as far as was read; NULL: nothing is in its way. */
+/* Returns the reason why the records read so far rule out the requested term, or NULL if they do not. */
 static const char *obstacle(const struct disk_voter *v, const struct arbiter_question *q)
 {
         if (others_term(v) >= q->term || v->of[v->self].term > q->term)
@@ -216,7 +224,7 @@ static const char *obstacle(const struct disk_voter *v, const struct arbiter_que
         return NULL;
 }
 
-/* Whether our record stands for a vote or a lease in that term already. */
+/* Returns true if this node's record already holds a ballot or a renewal for `term`. */
 static bool stands(const struct disk_voter *v, uint32_t term)
 {
         return v->of[v->self].there && v->of[v->self].term == term;
@@ -282,8 +290,8 @@ bool disk_voter_begin(struct disk_voter *v, instant now, struct voter_operation 
                 }
                 v->question.ask = ARBITER_NOTHING;
         } else if (v->reseal && v->usable) {
-                /* it says what it said: of a renewal others think that it may be of now, and wait for longer
-                 */
+                /* Rewrite the record unchanged under the new key. Other nodes take a rewritten renewal for a
+                 * new one, which only makes them wait longer. */
                 v->op.wrote = true;
                 make_record(v, v->of[v->self].kind, v->of[v->self].term);
                 v->op.record.promise = v->of[v->self].promise;
@@ -317,7 +325,7 @@ static bool judge(struct disk_voter *v, const struct voter_result *result, struc
         return !in_the_way && (q->ask == ARBITER_PREVOTE || stands(v, q->term));
 }
 
-/* The write of this operation has ended. */
+/* Records that the write of the current operation has succeeded. */
 static void written(struct disk_voter *v)
 {
         remember(&v->of[v->self], &v->op.record);
@@ -340,7 +348,7 @@ bool disk_voter_done(struct disk_voter *v, const struct voter_result *result,
         v->usable = result->read && observe_all(v, result);
         v->reseal = result->own_stale;
         if (!v->usable || (v->op.wrote && !result->wrote)) {
-                /* after a failure, not at once again */
+                /* Wait for a full interval after a failure. */
                 v->read_due = instant_max(v->read_due, instant_add(result->read_ended, v->interval));
                 return false;
         }
@@ -351,8 +359,9 @@ bool disk_voter_done(struct disk_voter *v, const struct voter_result *result,
                 .ask = q->ask, .term = q->term, .known = known_term(v), .stored = v->newest};
         ret_answer->yes = judge(v, result, ret_answer);
         if (q->ask == ARBITER_RENEW && !v->op.wrote)
-                ret_answer->yes =
-                        false; /* the obstacle went, but the lease was not renewed before the read */
+                /* A renewal that was not written before the read is invalid, even if the obstacle has since
+                 * disappeared. */
+                ret_answer->yes = false;
         if (version_compare(v->newest, q->newest) > 0 && v->newest_readable)
                 ret_answer->document = &v->newest_document;
         *ret_asked = v->op.began;

@@ -1,19 +1,24 @@
-/* voter.h - the arbiter's vote, acted out by the nodes themselves on the sectors of one disk.
+/* The voting algorithm of the disk arbiter. A disk cannot vote by itself, so the nodes derive its vote from
+ * records that they write to it.
  *
- * Disk Paxos (Gafni and Lamport, "Disk Paxos", 2003) for a single disk: each node writes one record of its
- * own and reads those of all others. To act is to write, then to read: of two that act at once, at least one
- * reads what the other wrote. What the arbiter promises (cluster/arbiter.h) follows:
+ * This is Disk Paxos (Gafni and Lamport, "Disk Paxos", 2003) with a single disk. Each node writes its own
+ * record and then reads the records of all others. If two nodes do this concurrently, at least one of them
+ * sees the other's write. This provides the guarantees that cluster/arbiter.h requires:
  *
- *     VOTE   write a ballot of the term, then read: another's record of an equal or higher term defeats it
- *            (rules.md rule 21). Whatever changed restarts the age of the vote.
- *     RENEW  write a renewal, then read: the same defeats it. It counts from before the write, and only once
- *            it was read back: a candidate whose ballot landed before it did not see it.
+ * VOTE: The node writes a ballot for the term and then reads. The ballot fails if another node's record has
+ * the same or a higher term (rules.md rule 21). Any change to a record resets the age of the vote.
  *
- * Records carry the newest document that was kept with them; of all of them the newest counts (rule 22).
+ * RENEW: The node writes a renewal and then reads. The renewal fails under the same condition. The lease
+ * starts before the write, but is valid only after the read, because a candidate whose ballot reached the
+ * disk first may not have seen the renewal.
  *
- * Pure: no system call, no clock, no allocation. One operation at a time - at most one write, then a read of
- * all - is handed to the edge, which reports how it ended before it is given the next. That an operation of
- * an earlier life of this node has ended before the first one begins is the edge's to see to. */
+ * Each record also carries the node's latest copy of the replicated state ("document"), and the newest copy
+ * on the disk wins (rule 22).
+ *
+ * This module makes no system calls, reads no clock and allocates no memory. The caller (disk.c in
+ * haven-core) performs one operation at a time: at most one write, followed by a read of all records. The
+ * caller must report the result before it begins the next operation. It must also ensure that any operation
+ * of an earlier incarnation of this node has ended before the first one begins. */
 #pragma once
 
 #include "base/instant.h"
@@ -24,74 +29,76 @@
 
 #define VOTER_TEXT 160
 
-/* What another node's record said when it was last read. */
+/* A node's record as it was last read. */
 struct voter_peer {
-        bool there; /* it has written at least once */
+        bool there; /* The node has written at least one record. */
         struct incarnation writer;
         uint64_t seq;
         uint32_t term;
         enum disk_kind kind;
         struct version version;
         uint64_t written;
-        instant changed; /* no later than this it became what it is; before the first read: unknown */
-        instant renewed; /* when a renewal was last seen to have come; LONG_AGO: none */
-        span promise;    /* so long what it wrote binds the disk; 0: the cluster's D */
+        /* The latest time at which the record can have changed. Unknown before the first read. */
+        instant changed;
+        instant renewed; /* When a new renewal was last seen, or INSTANT_LONG_AGO. */
+        span promise;    /* How long the record must not be overridden; 0 means the failure timeout. */
 };
 
 struct disk_voter {
         uint8_t self;
-        uint8_t node_count; /* of all slots, whether or not somebody has that number */
+        uint8_t node_count; /* Number of slots, including those that no node uses. */
         struct incarnation writer;
-        span interval; /* between reads when nobody asks */
+        span interval; /* Time between reads while there is no request. */
 
-        bool ready;                           /* all was read once: our own record is known */
-        struct voter_peer of[DISK_NODES_MAX]; /* of[self]: what we wrote last and know to be there */
-        bool written;                         /* by this life, at least tried */
-        bool reseal;                          /* our records are to be written again as they are */
-        unsigned next_which;                  /* which of our two records is written next */
-        uint64_t last_seq;                    /* of our newest write, landed or not */
-        uint16_t kept_n;                      /* the document that our record carries */
+        bool ready; /* All records have been read once, so this node's own is known. */
+        /* of[self] is this node's last write that is known to be on the disk. */
+        struct voter_peer of[DISK_NODES_MAX];
+        bool written;        /* This incarnation has attempted a write. */
+        bool reseal;         /* This node's records must be rewritten with the current key. */
+        unsigned next_which; /* Which of this node's two records is written next. */
+        uint64_t last_seq;   /* Sequence number of the latest write, even if it failed. */
+        uint16_t kept_n;     /* Length of `kept`, the replicated state in this node's record. */
         struct version kept_version;
         uint8_t kept[DOCUMENT_BYTES_MAX];
-        struct version newest; /* of all that was read */
+        struct version newest; /* The newest version of the replicated state in any record. */
         struct document newest_document;
         bool newest_readable;
 
-        struct arbiter_question question; /* ARBITER_NOTHING: none. Its document is in `asked_document` */
+        /* The pending request, or ARBITER_NOTHING. Its replicated state is in `asked_document`. */
+        struct arbiter_question question;
         uint16_t asked_document_n;
         uint8_t asked_document[DOCUMENT_BYTES_MAX];
 
-        bool usable; /* what was read last allows conclusions; else `text` says why not */
+        bool usable; /* The last read was valid. If not, `text` has the reason. */
         bool busy;
-        struct { /* the operation under way */
+        struct { /* The operation in progress. */
                 instant began;
                 bool wrote;
                 struct disk_record record;
                 struct arbiter_question question;
         } op;
         instant read_due;
-        span took;             /* by the last operation */
-        char text[VOTER_TEXT]; /* why the last answer was as it was, or what is wrong */
+        span took;             /* Duration of the last operation. */
+        char text[VOTER_TEXT]; /* The reason for the last answer, or an error message. */
 };
 
-/* What the edge has to do: write, then read all records. */
+/* An operation for the caller to perform: an optional write, then a read of all records. */
 struct voter_operation {
         bool write;
-        unsigned which; /* of our two records */
+        unsigned which; /* Which of this node's two records to write. */
         struct disk_record record;
 };
 
-/* How it went. */
+/* The result of an operation. */
 struct voter_result {
-        bool wrote;     /* the write is on the disk; if one was asked for and it is not, whether it landed is
-                           unknown */
-        bool read;      /* everything was read after that */
-        bool own_stale; /* one of our records is sealed with a key that is to go */
-        instant read_began; /* after the write had ended */
+        bool wrote;         /* The write is on the disk. A failed write may or may not have reached it. */
+        bool read;          /* All records were read afterwards. */
+        bool own_stale;     /* One of this node's records uses a key that is being retired. */
+        instant read_began; /* Must be after the end of the write. */
         instant read_ended;
-        struct { /* by node, of which our own is one; valid until the call returns */
+        struct { /* Indexed by node, including this one. Must stay valid during disk_voter_done(). */
                 enum disk_refusal is;
-                unsigned which; /* of its two records, DISK_OK */
+                unsigned which; /* Which of the node's two records is newer, if DISK_OK. */
                 struct disk_record record;
         } found[DISK_NODES_MAX];
 };
@@ -99,23 +106,27 @@ struct voter_result {
 void disk_voter_init(struct disk_voter *v, uint8_t self, uint8_t node_count, struct incarnation writer,
                      span interval, instant now);
 
-/* The area has room for more nodes than we know of: their records count too, for others may know them. Before
- * the first operation. */
+/* Extends the voter to all `slots` of the disk. The records in the additional slots count too, because other
+ * nodes may know members that this node does not. Must be called before the first operation. */
 void disk_voter_widen(struct disk_voter *v, uint8_t slots);
 
-/* A later question replaces one that was not taken up yet. Copies its document. */
+/* Submits a request and copies its replicated state. The request replaces an earlier one that has not been
+ * started yet. */
 void disk_voter_ask(struct disk_voter *v, const struct arbiter_question *question);
 
-/* Whether something is to be done now; `now` is read just before: a renewal counts from it. */
+/* Returns true and fills in `ret_operation` if an operation is due. `now` must be read just before the call,
+ * because a renewed lease starts at that time. */
 bool disk_voter_begin(struct disk_voter *v, instant now, struct voter_operation *ret_operation);
 
-/* Has the next operation begin at once, asked or not. */
+/* Makes the next operation due at once, even if there is no request. */
 void disk_voter_wake(struct disk_voter *v, instant now);
 
-/* The end of the operation. True if a question is answered: *ret_answer, asked at *ret_asked. Its document is
- * valid until the next call. Otherwise v->text says what is wrong, if anything is. */
+/* Reports the end of the operation. Returns true if this answers a request. `ret_answer` then receives the
+ * answer, and `ret_asked` the time at which the operation began. The answer's document is valid until the
+ * next call. If the function returns false, `v->text` describes any invalid content that was read. */
 bool disk_voter_done(struct disk_voter *v, const struct voter_result *result,
                      struct arbiter_answer *ret_answer, instant *ret_asked);
 
-/* When disk_voter_begin() wants to be called at the latest; NEVER while an operation is under way. */
+/* Returns the latest time at which disk_voter_begin() must be called, or INSTANT_NEVER while an operation is
+ * in progress. */
 instant disk_voter_deadline(const struct disk_voter *v);
