@@ -1,10 +1,10 @@
-/* haven-etcd: asks etcd for the core, through its JSON gateway (etcd's api_grpc_gateway: /v3/kv/range,
- * /v3/kv/txn).
+/* The haven-etcd helper program. It sends haven-core's arbiter requests to etcd through etcd's JSON gateway
+ * (/v3/kv/range and /v3/kv/txn; see api_grpc_gateway in the etcd documentation).
  *
  *     haven-etcd KEY CA CERT CERT-KEY ENDPOINT...
  *
- * What etcd answers is read here, without privileges; the core sees a revision and bytes. It ends when the
- * core closes the socket. Started by the core, never by hand. */
+ * This unprivileged process parses the responses of etcd, and haven-core receives only a revision and the
+ * bytes of the value. Only haven-core starts the program, which exits when haven-core closes the socket. */
 #include "base/curl_compat.h"
 #include "base/log.h"
 #include "base/privilege.h"
@@ -23,38 +23,40 @@
 #include <time.h>
 #include <unistd.h>
 
-#define ANSWER_MAX (256 * 1024) /* the largest value is 17 kB, 23 kB in base64 */
+#define ANSWER_MAX (256 * 1024) /* The largest value is 17 kB, or 23 kB in base64. */
 #define TEXT64_MAX (sodium_base64_ENCODED_LEN(REGISTER_BYTES_MAX, sodium_base64_VARIANT_ORIGINAL))
 #define FILE_MAX   (256 * 1024)
 
 #define LOOK_EACH_S 10
 
 struct file {
-        struct curl_blob blob; /* data NULL: none */
+        struct curl_blob blob; /* `data` is NULL if no file is configured. */
 };
 
-/* One of the two in which the value may stand, as it was last read. */
+/* One of the two etcd keys that can hold the value, as it was last read. */
 struct key {
         char name64[300];
-        int64_t revision; /* 0: not there */
+        int64_t revision; /* 0 if the key does not exist. */
         char value64[TEXT64_MAX];
 };
 
 struct asker {
         CURL *curl;
         struct curl_slist *require_leader;
-        struct key key[2]; /* the first, the quiet one */
-        char end64[300];   /* what follows both */
+        /* The normal key, and the "quiet" key for renewals by reading (cluster/register.h). */
+        struct key key[2];
+        char end64[300]; /* End of the key range that covers both keys. */
         struct file ca, cert, cert_key;
-        int endpoint_count, endpoint; /* the one that answered last comes first */
+        int endpoint_count, endpoint; /* `endpoint` is tried first, because it answered last. */
         char **endpoints;
         size_t n;
         char answer[ANSWER_MAX];
-        int64_t seen_revision; /* of the value that counts; -1: not read yet */
-        time_t looked;         /* whether it is full */
+        int64_t seen_revision; /* Revision of the current value, or -1 before the first read. */
+        time_t looked;         /* Time of the last check for the NOSPACE alarm. */
         struct etcd_request request;
-        bool swapping; /* a swap of what we have not read is answered as one that failed: with what is there
-                        */
+        /* The request is sent as a compare-and-swap. A swap against a revision that this process has not read
+         * becomes a plain read, which looks like a failed swap. */
+        bool swapping;
         struct etcd_reply reply;
 };
 
@@ -64,7 +66,7 @@ static size_t on_body(char *bytes, size_t size, size_t count, void *user)
         size_t n = size * count;
 
         if (n > sizeof(a->answer) - 1 - a->n)
-                return 0; /* too long to be ours: curl ends the transfer */
+                return 0; /* The response is too long to be valid; make libcurl abort. */
         memcpy(a->answer + a->n, bytes, n);
         a->n += n;
         return n;
@@ -77,7 +79,7 @@ static void base64(const void *bytes, size_t n, char *text, size_t size)
         sodium_bin2base64(text, size, bytes, n, sodium_base64_VARIANT_ORIGINAL);
 }
 
-/* int64 travels as text in protobuf's JSON. */
+/* Returns an integer member. The JSON mapping of protobuf encodes int64 as a string. */
 static int64_t number(const json_t *object, const char *name)
 {
         const char *text = json_string_value(json_object_get(object, name));
@@ -108,7 +110,8 @@ static int fail(struct asker *a, const char *what)
         return -EPROTO;
 }
 
-/* In its own words: `error` up to etcd 3.5, `message` from 3.6 on, plain text where its gateway refuses. */
+/* Reports etcd's own error message. It is in the member `error` up to etcd 3.5, in `message` from 3.6 on, and
+ * is plain text if the gateway itself rejects the request. */
 static int refused(struct asker *a, const json_t *json, long status)
 {
         const char *text = json_string_value(json_object_get(json, "error"));
@@ -183,14 +186,15 @@ static int take_answer(struct asker *a, const json_t *json)
                        : fail(a, "invalid response from etcd; check that the endpoint is an etcd v3 server");
 }
 
-/* Both keys, and nothing else of anybody's. */
+/* Returns a range request that covers haven's two keys. */
 static json_t *both_keys(const struct asker *a)
 {
         return json_pack("{s:s,s:s}", "key", a->key[0].name64, "range_end", a->end64);
 }
 
-/* An etcd that was put back to a backup counts its revisions anew: the value tells them apart. Of a key that
- * is not there the modification revision is 0. */
+/* Adds the conditions under which `k` is unchanged. The value is compared as well as the revision, because an
+ * etcd that was restored from a backup reuses revision numbers. A key that does not exist has the
+ * modification revision 0. */
 static void compare(json_t *conditions, const struct key *k)
 {
         char revision[24];
@@ -203,8 +207,9 @@ static void compare(json_t *conditions, const struct key *k)
                                                             "VALUE", "result", "EQUAL", "value", k->value64));
 }
 
-/* No key has a negative version, so the put is never executed and the revision does not grow. etcd still checks the
- * permission and the quota for it, and commits the transaction to its log. */
+/* Returns a transaction that tests write access. No key has a negative version, so the put is never executed
+ * and the revision does not grow. etcd still checks the permission and the quota, and commits the transaction
+ * to its log. */
 static json_t *test_write(const struct asker *a)
 {
         return json_pack("{s:[{s:s,s:s,s:s,s:s}],s:[{s:{s:s}}]}", "compare", "key", a->key[0].name64,
@@ -235,7 +240,7 @@ static json_t *question(struct asker *a)
                          "request_range", both_keys(a));
 }
 
-/* --- asking --- */
+/* --- Requests --- */
 
 static void prepare(struct asker *a, const char *url, const char *body, long timeout_ms)
 {
@@ -251,7 +256,8 @@ static void prepare(struct asker *a, const char *url, const char *body, long tim
         curl_easy_setopt(c, CURLOPT_NOSIGNAL, 1L);
         curl_easy_setopt(c, CURLOPT_NOPROXY, "*");
         curl_easy_setopt(c, CURLOPT_TCP_NODELAY, 1L);
-        /* A member without a quorum then reports "no leader", instead of letting the request time out. */
+        /* With this header, a member without a quorum reports "no leader" instead of letting the request time
+         * out. */
         if (a->request.op == ETCD_LOOK)
                 curl_easy_setopt(c, CURLOPT_HTTPHEADER, a->require_leader);
         if (a->ca.blob.data)
@@ -262,7 +268,8 @@ static void prepare(struct asker *a, const char *url, const char *body, long tim
                 curl_easy_setopt(c, CURLOPT_SSLKEY_BLOB, &a->cert_key.blob);
 }
 
-/* What the endpoint answers at `path`, or NULL, and reply.text says why. */
+/* Posts `body` to `path` on the current endpoint. Returns the JSON response, or NULL with the reason in
+ * `reply.text`. */
 static json_t *post(struct asker *a, const char *path, const char *body, long timeout_ms)
 {
         char url[600];
@@ -285,7 +292,8 @@ static json_t *post(struct asker *a, const char *path, const char *body, long ti
         return NULL;
 }
 
-/* In peace nothing is written, and that nothing can be would be noticed when the vote is needed. */
+/* Fails if etcd has raised its NOSPACE alarm. Nothing is written in normal operation, so a full etcd would
+ * otherwise go unnoticed until its vote is needed. */
 static int look_whether_full(struct asker *a, long timeout_ms)
 {
         const json_t *error;
@@ -319,8 +327,8 @@ static int ask_endpoint(struct asker *a, const char *body, long timeout_ms)
         return error ? error : look_whether_full(a, timeout_ms);
 }
 
-/* Each endpoint once. A swap whose answer was lost may have been done: the next one finds another revision
- * then, and its answer says so. */
+/* Performs the current request, trying each endpoint at most once. A swap whose response was lost may have
+ * been executed. The retry then finds a different revision and returns the current value. */
 static void ask(struct asker *a)
 {
         a->swapping = (a->request.op == ETCD_SWAP || a->request.op == ETCD_SWAP_QUIET) &&
@@ -346,7 +354,8 @@ static void ask(struct asker *a)
                 name_endpoint(a);
 }
 
-/* Read while we still are root: a private key is root's. */
+/* Loads a certificate or key file. Must be called before privileges are dropped, because only root can read a
+ * private key. */
 static int load(const char *path, struct file *f)
 {
         if (!path[0])
@@ -368,7 +377,9 @@ static int load(const char *path, struct file *f)
         return 0;
 }
 
-/* The quiet key follows the first at once, but for names with characters below '!' in them; `end` is next. */
+/* Computes the base64 names of both keys and the end of their range. The quiet key sorts directly after the
+ * normal key, except for names that continue with a character below '!'. The range ends directly after the
+ * quiet key. */
 static void name_keys(struct asker *a, const char *key)
 {
         char name[200];
@@ -381,7 +392,7 @@ static void name_keys(struct asker *a, const char *key)
 
 int main(int argc, char **argv)
 {
-        static struct asker asker; /* large */
+        static struct asker asker; /* Too large for the stack. */
         struct asker *a = &asker;
         int type = 0;
         socklen_t size = sizeof(type);
