@@ -1,3 +1,5 @@
+/* Builds the input of a fence agent, runs the agent as a child of haven-core, and interprets its exit status
+ * and output. */
 #include "fence/agent.h"
 
 #include "base/redact.h"
@@ -24,14 +26,15 @@
 
 #define AGENT_DIRECTORY "/usr/sbin"
 #define EXIT_IS_OFF     2
-#define OUTPUT_MAX      (1 << 20) /* of metadata, and of a list that can name thousands of virtual machines */
+/* Limit for the output that is read. A list can name thousands of virtual machines. */
+#define OUTPUT_MAX (1 << 20)
 
 struct agent_call {
         const struct agent *agent;
         enum agent_action action;
-        struct child *child; /* NULL: it has ended */
+        struct child *child; /* NULL after the agent has exited */
         uv_timer_t timer;
-        int output; /* memfd that it writes to */
+        int output; /* memfd that receives the agent's output */
         agent_end_fn *on_end;
         void *user;
 };
@@ -43,7 +46,7 @@ const char *agent_action_name(enum agent_action action)
         return action_names[action];
 }
 
-/* --- what it is told --- */
+/* --- The agent's input --- */
 
 static bool add(struct agent *a, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
@@ -58,8 +61,9 @@ static bool add(struct agent *a, const char *format, ...)
         return more >= 0 && (size_t)more < sizeof(a->input) - n;
 }
 
-/* The agents' library (fencing.py, _parse_input_stdin()) drops blanks at the end of a line, and then one pair
- * of quotes around the value: who needs either back gets a pair of its own. */
+/* Appends one parameter, and returns whether it fits. The agents' library (_parse_input_stdin() in
+ * fencing.py) strips trailing whitespace from a line, and then one pair of quotes around the value. A value
+ * that would be altered is therefore enclosed in an additional pair of quotes. */
 static bool add_value(struct agent *a, const char *name, size_t name_length, const char *value)
 {
         size_t n = strlen(value);
@@ -70,14 +74,15 @@ static bool add_value(struct agent *a, const char *name, size_t name_length, con
         return add(a, bare ? "%.*s=%s\n" : "%.*s=\"%s\"\n", (int)name_length, name, value);
 }
 
-/* haven's own agent: which area, whose slots in it, and the keys that seal what it writes. */
+/* Adds the parameters of haven-fence-disk: the disk, the slots of both nodes, and the keys that protect what
+ * it writes. Returns whether they fit. */
 static bool tell_pill(struct agent *a, const struct config *c, int node, const struct fencer_pill *pill)
 {
         char hex[2 * DISK_KEY + 1];
         bool fits = add(a, "device=%s\ncluster=%s\nnodes=%zu\nself=%d\nslot=%d\nlock=%s\n",
                         config_pill_device(c), c->cluster, c->node_count, pill->self, node, pill->lock);
 
-        /* it must have ended, and taken the pill back, before it is killed */
+        /* The agent gets a shorter timeout, so that it can withdraw the pill and exit before it is killed. */
         fits &= add(a, "reset_ms=%lld\ntimeout_ms=%lld\n", (long long)span_to_ms(c->watchdog.reset),
                     (long long)span_to_ms(span_sub(a->timeout, span_s(1))));
         for (size_t i = 0; i < pill->keys.count; i++)
@@ -92,7 +97,7 @@ void agent_needs(const struct config_fence *f, const struct fencer_pill *pill, s
 {
         struct known_needs *n = ret_needs;
 
-        memset(n, 0, sizeof(*n)); /* they are compared byte by byte */
+        memset(n, 0, sizeof(*n)); /* Clear all bytes, because known_find() uses memcmp(). */
         if (config_fence_is_pill(f) && pill)
                 text_copy(n->program, sizeof(n->program), pill->program);
         else if (fence_agent_plugin(f->agent))
@@ -183,7 +188,8 @@ int agent_prepare(const struct config *c, const struct config_fence *f, int node
         return -E2BIG;
 }
 
-/* STONITH plugins differ in the name of this parameter. */
+/* Adds the password. A STONITH plugin gets it under two names, because the plugins differ in which one they
+ * use. */
 static bool add_password(struct agent *a, const char *password)
 {
         redact_add(password, strlen(password));
@@ -225,9 +231,9 @@ void agent_forget(struct agent *a)
         explicit_bzero(a, sizeof(*a));
 }
 
-/* --- the call --- */
+/* --- Running the agent --- */
 
-/* The last line that is not empty. */
+/* Copies the last nonempty line of the file. */
 static void last_line(int fd, char *text, size_t size)
 {
         char bytes[1024];
@@ -262,7 +268,7 @@ static void end(struct agent_call *call, enum agent_result result, const char *t
                 on_end(user, result, text);
 }
 
-/* The caller frees the result. NULL: out of memory. */
+/* Returns the agent's output, which the caller frees, or NULL if out of memory. */
 static char *read_output(const struct agent_call *call)
 {
         char *output = malloc(OUTPUT_MAX);
@@ -273,7 +279,8 @@ static char *read_output(const struct agent_call *call)
         return output;
 }
 
-/* Whether a line begins with the name, followed by one of the delimiters or the end of the list. */
+/* Returns whether a line of the list begins with the name, followed by one of the delimiters or by the end of
+ * the list. */
 static bool is_listed(const char *list, const char *name, size_t length, const char *delimiters)
 {
         for (const char *line = list; *line; line += strcspn(line, "\n"), line += *line == '\n')
@@ -363,7 +370,8 @@ static void on_timeout(uv_timer_t *timer)
         end(call, AGENT_FAILED, text);
 }
 
-/* In memory: a pipe would have to be served while the agent reads, and a file would lie on a disk. */
+/* Returns a memfd with the agent's input, or a negative errno. A pipe would have to be serviced while the
+ * agent reads, and a regular file would depend on a disk. */
 static int input_make(const struct agent *a, enum agent_action action)
 {
         int fd = memfd_create("fence-input", MFD_CLOEXEC);
@@ -380,15 +388,19 @@ static int input_make(const struct agent *a, enum agent_action action)
         return fd;
 }
 
-/* fence_scsi and fence_mpath report "off" for any key that is not registered. That stops no writes unless the disk is also
- * reserved. The first command after a change can fail with a unit attention. $0 is the tool, and $1 the list of disks. */
+/* A shell script that verifies that each disk is reserved. $0 is the tool, and $1 is the list of disks.
+ *
+ * fence_scsi and fence_mpath report "off" for any key that is not registered, but that stops no writes unless
+ * the disk is also reserved. The query is tried twice, because the first command after a change can fail with
+ * a SCSI unit attention. */
 static const char verify_reservation[] =
         "set -f; IFS=', '; for disk in $1; do"
         " answer=$(\"$0\" -i -r -d \"$disk\" 2>/dev/null) || answer=$(\"$0\" -i -r -d \"$disk\") || exit 1;"
         " case $answer in *[Rr]egistrants*) ;;"
         " *) echo \"$disk has no SCSI reservation, so a fenced node can still write to it\"; exit 1;; esac; done";
 
-/* `arguments` has at most LEGACY_ARGUMENTS entries. */
+/* Starts the program, through setpriv(1) if it must run as another user. `arguments` has at most
+ * LEGACY_ARGUMENTS entries. */
 static int spawn(struct agent_call *call, uv_loop_t *loop, int input, const char *program,
                  char *const *arguments, char *const *environment)
 {
@@ -428,7 +440,8 @@ static int run(struct agent_call *call, uv_loop_t *loop, int input)
                              environment);
         if (!a->plugin[0])
                 return spawn(call, loop, input, a->needs.program, (char *[]){NULL}, environment);
-        /* A plugin opens /dev/stderr again to log, and the writers must not overwrite each other. */
+        /* A plugin reopens /dev/stderr for its log, so O_APPEND is needed to keep the writers from
+         * overwriting each other. */
         if (fcntl(call->output, F_SETFL, O_APPEND) == -1)
                 return -errno;
         int error = legacy_call_make(a, call->action, environment, &legacy);

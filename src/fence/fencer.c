@@ -1,3 +1,5 @@
+/* The state machine that fences one node: each phase calls the agents of the current level in parallel, and
+ * evaluates their results when all have ended. */
 #include "fence/fencer.h"
 
 #include "base/log.h"
@@ -13,10 +15,11 @@
 #include <string.h>
 
 #define LEVELS       9
-#define STATUS_TRIES 5 /* a power supply takes a moment to fall */
+#define STATUS_TRIES 5 /* a power supply takes a moment to turn off */
 #define STATUS_PAUSE span_s(1)
 #define LOOK_EVERY   span_s(20)
-#define READ_MS      300 /* for a disk to say what it says now; then counts what it said before */
+/* How long fencing waits for the password files to be read again. After that, it uses the cached values. */
+#define READ_MS 300
 
 enum phase { PHASE_LIST, PHASE_OFF, PHASE_STATUS, PHASE_RESERVATION, PHASE_METADATA, PHASE_ON };
 
@@ -26,45 +29,45 @@ static const enum agent_action action_of[] = {AGENT_LIST,        AGENT_OFF,     
 struct device {
         struct job *job;
         struct agent agent;
-        bool good; /* prepared, and then complete */
+        bool good; /* agent_prepare() and, later, agent_complete() have succeeded */
         char text[AGENT_TEXT];
         struct agent_call *call;
         enum agent_result result;
-        bool power;        /* the metadata shows that it switches power */
-        bool switched_off; /* its action "off" has succeeded, even if its level has failed */
+        bool power;        /* the metadata shows that the device switches power */
+        bool switched_off; /* the action "off" has succeeded, even if the level has failed */
 };
 
-/* One node being powered off. */
+/* The fencing of one node. */
 struct job {
         struct fencer *fencer;
         int node;
         char name[NAME_SIZE];
-        bool reading;     /* what its devices need */
-        uv_timer_t timer; /* the next step: at once, or another status query after a pause */
+        bool reading;     /* waiting for the passwords and users of the devices */
+        uv_timer_t timer; /* starts the next phase, or repeats the status query */
         size_t count;
         struct device *device;
         int level;
         enum phase phase;
-        unsigned waiting; /* calls under way */
+        unsigned waiting; /* number of running calls */
         unsigned tries;
         instant asked;
-        char text[FENCER_TEXT]; /* what went wrong so far */
+        char text[FENCER_TEXT]; /* the errors so far */
 };
 
 struct fencer {
         uv_loop_t *loop;
         fencer_end_fn *on_end;
         fencer_outcome_fn *on_outcome;  /* may be NULL */
-        const char *outcome[NODES_MAX]; /* NULL: none */
+        const char *outcome[NODES_MAX]; /* summary for each node, or NULL */
         void *user;
         struct job *job[NODES_MAX];
         struct fencer_pill pill;
         bool has_pill;
         struct known *known;
         struct prober *prober;
-        const struct config *looked; /* compared only */
+        const struct config *looked; /* only compared, never dereferenced */
         instant look_due;
-        uint32_t recheck; /* of the problem sink */
+        uint32_t recheck; /* last seen value of problem_sink.recheck */
 };
 
 static void step(uv_timer_t *timer);
@@ -89,7 +92,8 @@ static void job_end(struct job *j)
         uv_close((uv_handle_t *)&j->timer, on_closed);
 }
 
-/* A device of a failed level must not boot a node that the successful level keeps off with action = off. */
+/* Returns whether the device may be switched on again. A device of a failed level must not boot a node that
+ * the successful level keeps off with `action = off`. */
 static bool may_switch_on(const struct job *j, const struct device *d)
 {
         for (size_t i = 0; d->agent.level != j->level && i < j->count; i++) {
@@ -203,7 +207,8 @@ static void verify_reservations(struct job *j)
         step_later(j, SPAN_ZERO);
 }
 
-/* A level needs all of its devices. One that does not list the node may be its second power supply with a wrong label. */
+/* Evaluates the devices' lists. A level needs all of its devices, because one that does not list the node may
+ * be the node's second power supply with a wrong label. */
 static void after_list(struct job *j)
 {
         bool failed = false;
@@ -327,7 +332,7 @@ static const char *describe_outcome(const struct device *d, char *text, size_t s
         return "device left off";
 }
 
-/* The same for a device that was switched off although its level failed. */
+/* Describes what a device has done that was switched off although its level failed. */
 static void describe_leftover(const struct device *d, char *text, size_t size)
 {
         if (d->agent.resets)
@@ -366,7 +371,7 @@ static void after_on(struct job *j)
                         continue;
                 if (d->agent.level == j->level) {
                         const char *summary = describe_outcome(d, what, sizeof(what));
-                        /* a device that stays off matters most */
+                        /* The summary prefers a device that stays off. */
                         if (!f->outcome[j->node] || !d->power || d->result != AGENT_DONE)
                                 f->outcome[j->node] = summary;
                 } else {
@@ -408,7 +413,7 @@ static void step(uv_timer_t *timer)
 
         if (j->phase <= PHASE_STATUS)
                 j->asked = instant_now();
-        j->waiting = 1; /* ourselves, until all are started */
+        j->waiting = 1; /* Keeps the count above zero until all calls are started. */
         for (size_t i = 0; i < j->count; i++) {
                 struct device *d = &j->device[i];
                 if (!takes_part(j, d))
@@ -425,9 +430,10 @@ static void step(uv_timer_t *timer)
                 after(j);
 }
 
-/* --- what its devices need --- */
+/* --- Passwords and users of the devices --- */
 
-/* Whether a device that has time left still waits for what was never read. */
+/* Returns whether a device still needs a password or user that has never been read, and has not reached its
+ * timeout. */
 static bool must_wait(const struct job *j)
 {
         span waited = span_between(j->asked, instant_now());
@@ -467,7 +473,8 @@ static void on_known(void *user)
                         go(f->job[i]);
 }
 
-/* Without memory or a thread for it, what was known before stays. */
+/* Starts to read what the devices need. If no memory or thread is available, the cached values stay in
+ * use. */
 static void look(struct fencer *f, const struct config *c)
 {
         const struct fencer_pill *pill = f->has_pill ? &f->pill : NULL;

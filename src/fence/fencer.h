@@ -1,11 +1,16 @@
-/* fencer.h - powers nodes off, and makes sure.
+/* Fences a node and verifies the result. The fencer runs in haven-core's event loop. The decision to fence a
+ * node is made elsewhere.
  *
- *     all devices of a level: off -> all of them: status says off -> told "off" -> metadata -> on
- *                  |  one failed, or is still on: the next level; after the last one: told "could not"
+ * The node's devices are tried level by level:
  *
- * A level fails at once if one of its devices has to list the node and does not.
- * "Off" is told as soon as it is certain. With action = reboot, a device is then switched on again if its agent's metadata
- * shows that it switches power (metadata.h). Whether a node is to be powered off is decided elsewhere. */
+ * 1. Each device that must list the node is asked for its list. If one omits the node, the level fails.
+ * 2. All devices of the level are switched off.
+ * 3. The devices confirm "off" by a status query, and any SCSI reservations are verified.
+ * 4. Success is reported immediately.
+ * 5. With `action = reboot`, a device is switched on again if its agent's metadata shows that it switches
+ *    power (metadata.h).
+ *
+ * If a device fails or stays on, the next level is tried. Failure is reported after the last level. */
 #pragma once
 
 #include "config/config.h"
@@ -18,38 +23,45 @@
 struct fencer;
 struct known;
 
-/* What haven-fence-disk, the agent of `agent = disk`, is told besides the configuration. */
+/* The parameters of haven-fence-disk, the agent of `agent = disk`, that do not come from the
+ * configuration. */
 struct fencer_pill {
         char program[272];
-        char lock[256]; /* a file of this node's: held by whoever writes its pills */
+        char lock[256]; /* local file that is locked while a pill is being written */
         int self;
         struct disk_keys keys;
 };
 
-/* `off`: it is certain; `asked`: when the status query left that said so, or the order to switch off where
- * devices know no status. `text` says how, or why not. */
+/* Reports the result of fencing. `off` is true if the node is certainly fenced. `asked` is when the
+ * confirming status query was started, or the action "off" if the devices have no status query. `text`
+ * describes how the node was fenced, or why it was not. */
 typedef void fencer_end_fn(void *user, int node, bool off, instant asked, const char *text);
 
 int fencer_new(uv_loop_t *loop, fencer_end_fn *on_end, void *user, struct fencer **ret_fencer);
-/* Agents under way are killed; no callbacks. The loop must turn once more. */
+/* Kills running agents without calling any callback, and frees the fencer. The event loop must run once more
+ * afterwards. */
 void fencer_free(struct fencer *f);
 
-/* Whenever the configuration may have changed, and now and then: reads beforehand what its devices need from disks. */
+/* Starts to read the devices' passwords and users in advance, if that is due (known.h). Must be called
+ * periodically, and whenever the configuration may have changed. */
 void fencer_look(struct fencer *f, const struct config *c);
-/* Begins; the end is told by the callback, never during the call. 0, or a negative errno: -EALREADY it is
- * under way, -ENODEV no device. */
+/* Starts to fence the node. The result is passed to `on_end` later, never during this call. Returns 0,
+ * -EALREADY if the node is already being fenced, -ENODEV if it has no device, or -ENOMEM. */
 int fencer_off(struct fencer *f, const struct config *c, int node);
 
-/* Called when the devices have done everything after a successful fencing; `text` says what that was. */
+/* Called for each device that was switched off, when all steps after a successful fencing have ended. `text`
+ * describes what the device has done. */
 typedef void fencer_outcome_fn(void *user, int node, const char *text);
 void fencer_on_outcome(struct fencer *f, fencer_outcome_fn *on_outcome);
-/* A summary of that for the node's status; "" if this fencer has not fenced the node or has not finished. */
+/* Returns a summary of the outcome for the node's status, or "" if this fencer has not fenced the node or has
+ * not finished. */
 const char *fencer_outcome(const struct fencer *f, int node);
-/* The node has come back. */
+/* Clears the outcome, because the node is online again. */
 void fencer_forget_outcome(struct fencer *f, int node);
 
-/* The passwords, users and programs of the devices (known.h). Valid as long as the fencer. */
+/* Returns the cache of the devices' passwords, users and programs (known.h), which is valid as long as the
+ * fencer. */
 const struct known *fencer_known(const struct fencer *f);
 
-/* Copied. Without it a pill cannot be given. */
+/* Copies the parameters for poison pills. Without them, no pill can be written. */
 void fencer_set_pill(struct fencer *f, const struct fencer_pill *pill);

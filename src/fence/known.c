@@ -1,3 +1,5 @@
+/* Reads the password files, users and programs of the fence devices in a worker thread, and caches the
+ * results. */
 #include "fence/known.h"
 
 #include "base/secret.h"
@@ -20,20 +22,20 @@ struct list {
         struct known_one one[];
 };
 
-/* One look at all of them, with a thread of its own. */
+/* One pass over all entries, in its own thread. */
 struct reading {
         struct beside *beside;
         struct known *known;
-        struct list *list; /* the thread's */
+        struct list *list; /* belongs to the worker thread */
 };
 
 struct known {
         uv_loop_t *loop;
         void (*on_news)(void *user);
         void *user;
-        struct list *now;        /* NULL: nothing was read yet */
-        struct reading *reading; /* NULL: none is under way */
-        struct list *wanted;     /* after that */
+        struct list *now;        /* the cached entries; NULL until the first pass has ended */
+        struct reading *reading; /* the running pass, or NULL */
+        struct list *wanted;     /* entries for the next pass, or NULL */
 };
 
 static void list_free(struct list *l)
@@ -43,9 +45,10 @@ static void list_free(struct list *l)
         free(l);
 }
 
-/* --- in the thread --- */
+/* --- In the worker thread --- */
 
-/* Only root, or whoever we are, may have been able to read it. */
+/* Reads the password. The file must belong to root or to the effective user, and must not be accessible to
+ * anyone else. */
 static int read_password(struct known_one *k)
 {
         const char *path = k->of.password_file;
@@ -121,9 +124,10 @@ static void work(void *user)
         }
 }
 
-/* --- in the loop --- */
+/* --- In the event loop --- */
 
-/* Somebody has changed it so; all else is a disk's or a server's trouble, and what was read before is still right. */
+/* Returns whether the result reflects the real state of the file or user. Any other error is a temporary
+ * fault of a disk or a name server, and the cached value is then still valid. */
 static bool is_meant(int error)
 {
         return error == 0 || error == -ENOENT || error == -EPERM || error == -EACCES || error == -EINVAL;
@@ -162,7 +166,8 @@ static int begin(struct known *k)
         return 0;
 }
 
-/* In place of what was known. */
+/* Replaces the cached entries with `l`, but keeps the previous value of an entry that had a temporary
+ * error. */
 static void take(struct known *k, struct list *l)
 {
         for (size_t i = 0; i < l->count; i++) {

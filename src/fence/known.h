@@ -1,6 +1,7 @@
-/* known.h - what fence devices need that lies on a disk or is looked up: passwords, users, programs. A thread reads it as
- * soon as the configuration names it, and again every 20 s and whenever a node is to be switched off: so it is known on
- * a machine whose disk hangs just then. */
+/* A cache of what fence devices need from disks or name services: passwords, user IDs, and whether the agent
+ * is installed. A worker thread reads these as soon as the configuration names them, again every 20 s, and
+ * whenever a node is to be fenced. Fencing therefore works even if this machine's disk hangs at that moment.
+ * All functions are called from haven-core's event loop. */
 #pragma once
 
 #include "config/config.h"
@@ -10,16 +11,17 @@
 #define KNOWN_TEXT     160
 #define KNOWN_PASSWORD 1024
 
-/* Of one device. */
+/* What one device needs. This is the key of the cache. */
 struct known_needs {
         char program[256 + 16];
-        char password_file[256]; /* empty: none */
-        char user[32];           /* empty: root */
+        char password_file[256]; /* "": none */
+        char user[32];           /* "": root */
 };
 
+/* The result of the lookup for one device. */
 struct known_one {
         struct known_needs of;
-        int error; /* negative errno: it cannot be used, and `text` says why and what would be right */
+        int error; /* 0, or a negative errno with the error and its remedy in `text` */
         char text[KNOWN_TEXT];
         char password[KNOWN_PASSWORD];
         unsigned uid, gid;
@@ -27,10 +29,13 @@ struct known_one {
 
 struct known;
 
-/* `on_news`: all that was wanted last has been read, or was tried. */
+/* Creates an empty cache. `on_news` is called when the latest request of known_want() has been completed,
+ * successfully or not. Returns 0 or -ENOMEM. */
 int known_new(uv_loop_t *loop, void (*on_news)(void *user), void *user, struct known **ret_known);
 void known_free(struct known *k);
-/* Reads all of them; what is not among them is forgotten then. Without memory or a thread nothing changes. */
+/* Starts to read these entries, which then replace all cached ones. If no memory or thread is available, the
+ * cache stays unchanged. */
 void known_want(struct known *k, const struct known_needs *needs, size_t count);
-/* NULL: not yet. */
+/* Returns the cached entry, or NULL if it has not been read yet. The entry is valid until the next read
+ * completes. */
 const struct known_one *known_find(const struct known *k, const struct known_needs *needs);

@@ -1,3 +1,5 @@
+/* Builds the command line and the environment of stonith(8) for agent.c, and extracts errors from its
+ * output. */
 #include "fence/legacy.h"
 
 #include "base/text.h"

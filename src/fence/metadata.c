@@ -1,3 +1,4 @@
+/* A minimal XML scanner that finds the actions in a fence agent's metadata. */
 #include "fence/metadata.h"
 
 #include "base/text.h"
@@ -7,7 +8,8 @@
 
 #define BLANKS " \t\r\n"
 
-/* Copies the value of an attribute, or "" if there is none. `at` follows the name of the element. */
+/* Copies the value of an attribute, or "" if there is none, and returns `value`. `at` points just past the
+ * name of the element. */
 static const char *attribute(const char *at, const char *name, char value[static 32])
 {
         value[0] = '\0';
@@ -35,7 +37,7 @@ static bool is_set(const char *at, const char *name)
         return value[0] && strcmp(value, "0") != 0 && strcasecmp(value, "false") != 0;
 }
 
-/* The next tag outside of comments and character data, or NULL. */
+/* Returns the next tag outside of comments and CDATA sections, or NULL. */
 static const char *next_tag(const char *at)
 {
         while (at && (at = strchr(at, '<'))) {
@@ -66,5 +68,5 @@ enum fence_type fence_type_from_metadata(const char *xml)
                 on = true;
                 unfences = unfences || is_set(at + 7, "automatic") || is_set(at + 7, "on_target");
         }
-        return FENCE_TYPE_UNKNOWN; /* also if the output was cut off */
+        return FENCE_TYPE_UNKNOWN; /* This includes output that was truncated. */
 }

@@ -1,14 +1,15 @@
-/* metadata.h - whether a fence agent switches power, or cuts a node off from its storage or network.
+/* Determines from a fence agent's metadata whether the agent switches power, or cuts a node off from its
+ * storage or network.
  *
- * The action "on" of a power device boots the node, which then holds nothing. The same action of any other device
- * reconnects a node that may still have its file systems mounted. */
+ * The action "on" of a power device boots the node, which then holds no resources. The same action of any
+ * other device reconnects a node that may still have its file systems mounted. */
 #pragma once
 
 #include <stdbool.h>
 
 enum fence_type {
-        FENCE_TYPE_UNKNOWN, /* the agent has printed no metadata */
-        FENCE_TYPE_POWER,   /* it has the actions reboot and on, and does not ask for unfencing */
+        FENCE_TYPE_UNKNOWN, /* the agent has printed no complete metadata */
+        FENCE_TYPE_POWER,   /* the agent has "reboot" and "on", and needs no unfencing */
         FENCE_TYPE_OTHER,   /* storage or fabric fencing, or power that cannot be switched on */
 };
 

@@ -11,35 +11,38 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define INTERVAL         span_s(22)
-#define JITTER_MS        3000 /* keeps two nodes from querying a device at the same time again and again */
-#define DEVICE_SPACING   span_s(4) /* mean time between the queries of all nodes to one device, at least */
-#define CONFIRM_AFTER    span_s(4) /* the first failure may be due to the session of another node */
+#define INTERVAL  span_s(22)
+#define JITTER_MS 3000 /* keeps two nodes from repeatedly querying a device at the same time */
+/* Minimum for the mean time between two queries to one device, counting all nodes. */
+#define DEVICE_SPACING span_s(4)
+/* Delay of the second query. The first failure may be due to another node's session. */
+#define CONFIRM_AFTER    span_s(4)
 #define RETRY            span_s(30)
-#define LONG_FAILURE     span_s(12) /* a query that fails after this long needs no second one */
-#define REFUSALS_AT_ONCE 3          /* logins that may be refused before the retries become rare */
+#define LONG_FAILURE     span_s(12) /* a query that fails after this long needs no confirmation */
+#define REFUSALS_AT_ONCE 3          /* refused logins before the retry interval becomes REFUSED_RETRY */
 #define REFUSED_RETRY    span_s(900)
-#define FAILOVER_PAUSE   span_s(30) /* after a node has gone offline, because it may be fenced next */
+/* No queries run for this long after a node has gone offline, because it may be fenced next. */
+#define FAILOVER_PAUSE span_s(30)
 
-/* One device, checked for one node. */
+/* The check of one device for one target node. */
 struct probe {
         struct probe *next;
         struct prober *prober;
         char device[NAME_SIZE], node[NAME_SIZE];
         int level;
-        bool wanted; /* by the current pass */
+        bool wanted; /* the current pass has found this pair in the configuration */
         struct readiness check;
         instant not_before;
         uint32_t inputs;   /* digest of the password, the user and whether the agent exists */
-        uint32_t changes;  /* of that digest */
+        uint32_t changes;  /* counts reasons for an early recheck, such as a new `inputs` */
         unsigned refusals; /* consecutive failures that may have been refused logins */
         bool has_password;
         bool tests_device;        /* confirm = yes */
         bool may_omit;            /* list-nodes = yes */
-        enum agent_action action; /* of the running query */
-        const char *remedy;       /* for the last failure of type agent_unusable; follows "on NODE, " */
-        span rest;                /* of the device after a query */
-        struct agent *agent;      /* of the running query */
+        enum agent_action action; /* action of the running query */
+        const char *remedy;       /* remedy for the last agent_unusable failure; follows "on NODE, " */
+        span rest;                /* pause for the device after each query */
+        struct agent *agent;      /* parameters of the running query */
         struct agent_call *call;
 };
 
@@ -47,7 +50,7 @@ struct prober {
         uv_loop_t *loop;
         const struct known *known;
         struct probe *first;
-        instant offline_pause[NODES_MAX]; /* until when each offline node suspends the queries */
+        instant offline_pause[NODES_MAX]; /* end of the pause that each offline node causes */
         /* The first error in the fence sections, as of the last reload. */
         bool validated;
         uint32_t recheck;
@@ -101,7 +104,7 @@ static const struct problem_type config_unsafe = {
         .remedy = "correct the errors that 'haven check' lists, on all nodes, and run 'haven reload'",
 };
 
-/* --- one query --- */
+/* --- Running one query --- */
 
 static span jitter(void)
 {
@@ -117,7 +120,7 @@ static void release_agent(struct probe *q)
         q->call = NULL;
 }
 
-/* The previous result stays, and the check is due again. */
+/* Cancels the running query. The previous result stays, and the check becomes due again. */
 static void cancel(struct probe *q)
 {
         if (q->call)
@@ -127,7 +130,8 @@ static void cancel(struct probe *q)
         q->check.running = false;
 }
 
-/* Agents have no exit status for a refused login, so every failure counts as one unless it names a network error. */
+/* Returns whether the failure may be a refused login. Agents have no exit status for that, so any failure of
+ * a device with a password counts, unless its message names a network error. */
 static bool may_be_refused_login(const struct probe *q, const char *text)
 {
         static const char *const network[] = {"timed out", "connection refused", "unreachable", "no route"};
@@ -173,7 +177,7 @@ static void on_answer(void *user, enum agent_result result, const char *text)
         span took = span_between(q->check.started, now);
 
         if (result == AGENT_IS_OFF && q->agent->unfences)
-                result = AGENT_DONE; /* the node reports this itself, and can still be fenced */
+                result = AGENT_DONE; /* The fenced node reports this itself, and the device works. */
         if (result == AGENT_DONE && ((q->action == AGENT_LIST && q->tests_device) ||
                                      (q->action == AGENT_STATUS && q->agent->disks[0]))) {
                 int error = ask(q, q->action == AGENT_LIST ? AGENT_STATUS : AGENT_RESERVATION);
@@ -197,8 +201,9 @@ static void on_answer(void *user, enum agent_result result, const char *text)
         release_agent(q);
 }
 
-/* With confirm = no, the device has no status query. Its agent is called only for the list of nodes, if it has one,
- * because it may be a local script that ignores the action and always switches the power off. */
+/* Starts a query. With `confirm = no`, the device has no status query, and its agent is called only for the
+ * list of nodes, if it has one. Such an agent may be a local script that ignores the action and always
+ * switches the power off. */
 static void start_query(struct probe *q, const struct agent *a, instant now)
 {
         int error = -ENOMEM;
@@ -222,7 +227,7 @@ static void start_query(struct probe *q, const struct agent *a, instant now)
         }
 }
 
-/* --- the schedule --- */
+/* --- Scheduling --- */
 
 static bool device_is_busy(const struct prober *p, const char *device)
 {
@@ -253,7 +258,7 @@ static void configure(struct probe *q, const struct config *c, const struct conf
         q->rest = span_times(DEVICE_SPACING, askers / 2);
 }
 
-/* A changed password and a newly installed agent are tried at once. */
+/* Makes the check due immediately if the password or user has changed, or the agent has been installed. */
 static void notice_new_inputs(struct probe *q, const struct known_one *known)
 {
         uint32_t inputs = known ? text_id(known->password) ^ known->uid ^ (uint32_t)known->error : 0;
@@ -265,7 +270,7 @@ static void notice_new_inputs(struct probe *q, const struct known_one *known)
         q->refusals = 0;
 }
 
-/* `error` is the result of agent_prepare() or agent_complete(). */
+/* Returns the remedy for an error of agent_prepare() or agent_complete(). */
 static const char *preparation_remedy(int error)
 {
         switch (error) {
@@ -307,7 +312,7 @@ static void advance(struct probe *q, const struct prober_view *view, const struc
         agent_forget(&a);
 }
 
-/* NULL: out of memory. */
+/* Returns NULL if out of memory. */
 static struct probe *find_or_add(struct prober *p, const char *device, const char *node)
 {
         struct probe **at = &p->first;
@@ -350,7 +355,7 @@ static bool must_pause(struct prober *p, const struct prober_view *view, instant
         return pause;
 }
 
-/* --- problems --- */
+/* --- Reporting problems --- */
 
 static bool level_works(const struct prober *p, const struct probe *member)
 {
@@ -374,7 +379,7 @@ static bool is_omitted(const struct probe *q)
         return q->may_omit && q->check.failures > 0 && q->check.type == &not_listed;
 }
 
-/* Whether some level for the node has no device that is known to omit it. */
+/* Returns whether some level for the node has no device that is known to omit the node from its list. */
 static bool some_level_may_list(const struct prober *p, const char *node)
 {
         unsigned levels = 0, omitting = 0;
@@ -400,12 +405,15 @@ static void report(const struct probe *q, const struct problem_sink *own)
         text_format(check.cause, sizeof(check.cause), "%s cannot fence %s with this device: %s", own->node,
                     q->node, q->check.cause);
         to.object = object;
-        if (check.failures > 0) /* a query that hangs is a problem of the node that runs it */
+        /* A failure concerns the target, but a query that hangs concerns this node. */
+        if (check.failures > 0)
                 to.node = q->node;
         struct problem *problem = readiness_report(&check, &to);
         if (!problem)
                 return;
-        /* An outlet that is off may belong to another machine. Its level then succeeds without stopping the node. */
+        /* The problem is only a warning if another level works. This does not apply to an outlet that is off,
+         * because it may belong to another machine. Its level would then succeed without stopping the
+         * node. */
         if (check.type != &outlet_off && some_level_works(q->prober, q->node))
                 problem->severity = SEVERITY_WARNING;
         if (check.type == &agent_unusable)
@@ -478,7 +486,7 @@ void prober_run(struct prober *p, const struct prober_view *view, const struct f
         remove_unwanted(p);
         for (struct probe *q = p->first; q; q = q->next)
                 if (paused && q->check.failures == 0)
-                        readiness_reset(&q->check); /* the result will be stale when the pause ends */
+                        readiness_reset(&q->check); /* The result would be stale when the pause ends. */
                 else
                         report(q, to);
 }

@@ -1,7 +1,8 @@
-/* prober.h - periodic readiness checks of the fence devices.
+/* Periodic readiness checks of the fence devices, run by haven-core.
  *
- * This node queries each device about each online node that it might have to fence. A query never switches anything. Queries
- * to one device run one at a time, because many devices accept only one session, and all queries yield to real fencing. */
+ * This node queries each device about each online node that it might have to fence. A query never switches
+ * anything. Queries to one device run one at a time, because many devices accept only one session. All
+ * queries are canceled when real fencing begins. */
 #pragma once
 
 #include "fence/fencer.h"
@@ -16,14 +17,15 @@ struct prober_view {
         bool fencing;     /* some node is being fenced */
 };
 
-/* `known` must outlive the prober. NULL: out of memory. */
+/* `known` must outlive the prober. Returns NULL if out of memory. */
 struct prober *prober_new(uv_loop_t *loop, const struct known *known);
 void prober_free(struct prober *p);
 /* Kills the running queries. They are repeated later. */
 void prober_yield(struct prober *p);
-/* Starts the queries that are due, and reports the results. `pill` is NULL if this node cannot write poison pills. */
+/* Starts the queries that are due, and reports the results. `pill` is NULL if this node cannot write poison
+ * pills. */
 void prober_run(struct prober *p, const struct prober_view *view, const struct fencer_pill *pill,
                 const struct problem_sink *to);
 
-/* fencer.c: calls prober_run() on the fencer's own prober. */
+/* Calls prober_run() on the fencer's own prober. Defined in fencer.c. */
 void fencer_problems(struct fencer *f, struct prober_view view, const struct problem_sink *to);

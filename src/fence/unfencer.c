@@ -1,3 +1,5 @@
+/* Runs the actions "on" and "status" of each unfencing device for this node, and raises the related
+ * problems. */
 #include "fence/unfencer.h"
 
 #include "base/file.h"
@@ -13,15 +15,17 @@
 #include <string.h>
 #include <unistd.h>
 
-#define INTERVAL    span_s(20) /* between status queries */
-#define RETRY       span_s(5)
-#define SLOW_RETRY  span_s(900) /* with a password, so that refused logins do not lock the account */
+#define INTERVAL span_s(20) /* time between status queries */
+#define RETRY    span_s(5)
+/* Retry interval after QUICK_TRIES failures of a device with a password, so that refused logins do not lock
+ * the account. */
+#define SLOW_RETRY  span_s(900)
 #define QUICK_TRIES 3
 
 enum access_state {
         ACCESS_UNKNOWN,
         ACCESS_GRANTED,
-        ACCESS_FAILED,  /* the unfencing has failed, and is repeated */
+        ACCESS_FAILED,  /* the unfencing has failed and will be retried */
         ACCESS_REVOKED, /* the device reports that this node is off */
 };
 
@@ -31,16 +35,16 @@ struct access {
         struct unfencer *unfencer;
         char device[NAME_SIZE];
         uint32_t digest;
-        bool wanted; /* by the current pass */
+        bool wanted; /* the current pass has found the device in the configuration */
         enum access_state state;
-        bool unfenced; /* since havend started */
+        bool unfenced; /* "on" has succeeded since havend started */
         bool verifying;
-        unsigned failures; /* of the action "on", in a row */
+        unsigned failures; /* consecutive failures of the action "on" */
         instant due;
         char cause[AGENT_TEXT];
         enum agent_action action;
         struct agent_call *call;
-        struct agent agent; /* of the running call */
+        struct agent agent; /* parameters of the running call */
 };
 
 struct unfencer {
@@ -50,7 +54,7 @@ struct unfencer {
         unfencer_event_fn *on_event;
         void *user;
         struct access *first;
-        uint32_t recheck; /* of the problem sink */
+        uint32_t recheck; /* last seen value of problem_sink.recheck */
         uint64_t boot;
         enum unfencer_use use;
         const char *obstacle;
@@ -78,7 +82,7 @@ static const struct problem_type access_revoked = {
         .remedy = "reboot that node, or stop and start havend on it ('haven restart' is not sufficient)",
 };
 
-/* --- the record of a successful unfencing --- */
+/* --- The record of a successful unfencing --- */
 
 static const char *record_path(const struct access *a, char path[static PATH_MAX])
 {
@@ -96,7 +100,8 @@ static void read_record(struct access *a)
         a->state = a->unfenced ? ACCESS_GRANTED : ACCESS_UNKNOWN;
 }
 
-/* Without the record, the next haven-core unfences the node again, but only when that is safe. */
+/* Errors are ignored. Without the record, the next haven-core unfences the node again, but only when that is
+ * safe. */
 static void write_record(struct access *a)
 {
         char path[PATH_MAX];
@@ -110,7 +115,7 @@ static void write_record(struct access *a)
         close(fd);
 }
 
-/* --- calls --- */
+/* --- Calling the agent --- */
 
 static void notify(const struct access *a, const char *what)
 {
@@ -136,7 +141,8 @@ static void on_unfenced(struct access *a, enum agent_result result, const char *
         notify(a, "the node was unfenced and has access to the storage");
 }
 
-/* A failed query changes nothing. The other nodes query the same device, and report it. */
+/* Handles the result of a status query. A failed query changes nothing, because the other nodes query the
+ * same device and report the failure. */
 static void on_status(struct access *a, enum agent_result result)
 {
         enum access_state before = a->state;
@@ -173,7 +179,7 @@ static void start_call(struct access *a, const struct unfencer_view *view, const
         agent_needs(f, NULL, &needs);
         const struct known_one *known = known_find(a->unfencer->known, &needs);
         if (!known)
-                return; /* it is being looked up */
+                return; /* The password and the user are still being read. */
         a->action = action;
         int error = agent_prepare(view->config, f, view->self, NULL, &a->agent, text);
         a->agent.readiness_check = action == AGENT_STATUS;
@@ -185,7 +191,8 @@ static void start_call(struct access *a, const struct unfencer_view *view, const
                 on_answer(a, AGENT_FAILED, text);
 }
 
-/* A group can be in use before the unfencing if havend has adopted it. The node then has the access that it finds. */
+/* Starts the next call for the device, if one is due. A group can be in use before the unfencing if havend
+ * has adopted it. The node then only queries the access that it already has. */
 static void advance(struct access *a, const struct unfencer_view *view, const struct config_fence *f)
 {
         bool due = instant_reached(instant_now(), a->due);
@@ -200,7 +207,7 @@ static void advance(struct access *a, const struct unfencer_view *view, const st
         }
 }
 
-/* --- the list of devices --- */
+/* --- The list of devices --- */
 
 static struct access *find_or_add(struct unfencer *u, uint32_t digest)
 {
@@ -264,7 +271,7 @@ void unfencer_verify(struct unfencer *u)
         for (struct access *a = u->first; a; a = a->next) {
                 if (!a->unfenced)
                         continue;
-                if (a->call) /* its answer may predate a fencing */
+                if (a->call) /* The result of a running query may predate a fencing. */
                         agent_stop(a->call);
                 a->call = NULL;
                 a->verifying = true;
