@@ -1,5 +1,8 @@
-/* gluster.h - what the parts of haven-gluster share. It does one thing and ends, so a failure ends it: with an exit
- * status of the OCF convention (agent/agent.h), and the reason as agents give it. */
+/* Internal header of the haven-gluster program. The program performs one action and exits, so any failure is
+ * fatal. It reports a failure as an OCF agent does, with an OCF exit status and a reason (agent/agent.h).
+ *
+ * A "copy" in these names is a brick, which is the directory in which one node stores its replica of the
+ * volume. */
 #pragma once
 
 #include "agent/called.h"
@@ -9,74 +12,86 @@
 #include <stddef.h>
 
 #define NODES_MOST  64
-#define COPIES      3     /* of each file: two cannot tell who is right after a split */
-#define ANSWER_TEXT 16384 /* of one command */
+#define COPIES      3     /* Number of bricks. With two, a split brain could not be resolved. */
+#define ANSWER_TEXT 16384 /* Buffer size for the output of one command. */
 
 struct work {
-        const char *volume, *mount, *brick; /* `brick`: of the same name on each node */
-        size_t count, self; /* nodes of the group, in its order; the first COPIES have the files */
+        const char *volume, *mount, *brick; /* `brick` is the same path on every node. */
+        /* `count` is the number of nodes in the group, and `self` is this node's index. The first COPIES
+         * nodes have a brick. */
+        size_t count, self;
         const char *name[NODES_MOST], *address[NODES_MOST];
-        const char *ping;    /* seconds until a silent node is given up */
-        const char *options; /* additional mount options; "": none */
-        bool names_only;     /* the last of the copies has no contents */
-        instant end;         /* of the time that this call has */
+        const char *ping;    /* Seconds until an unresponsive node is disconnected. */
+        const char *options; /* Additional mount options, or empty. */
+        bool names_only;     /* The last brick is a gluster arbiter, without file contents. */
+        instant end;         /* When a stop gives up waiting for the volume to heal. */
 };
 
-/* What it waits for: said when it is not done in time. */
+/* Prints what the action is waiting for. The message is reported if the action times out. */
 void __attribute__((format(printf, 1, 2))) progress(const char *format, ...);
 
-/* Runs a program; its exit status, -1: it did not end by itself in time. `text`: all that it printed. */
+/* Runs a program and stores all its output in `text`. Returns the exit status, or -1 if the program could not
+ * be run, was killed or exceeded `limit`. */
 int run(char *const *argv, span limit, char text[static ANSWER_TEXT]);
-/* `gluster WORDS...`, at most twelve; likewise. */
+/* Runs `gluster WORDS...` with at most twelve arguments. Returns the same as run(). */
 #define ASK(text, ...) ask((text), (char *[]){__VA_ARGS__, NULL})
 int ask(char text[static ANSWER_TEXT], char *const *words);
 
-/* Whether gluster finds nothing of its own where this node's copy should be. */
+/* Returns true if this node should have a brick, but the directory lacks gluster's volume ID. */
 bool copy_lost(const struct work *w);
 
-/* volume.c: the daemon, the pool and the volume. */
-#define OWN "/var/lib/glusterd" /* what glusterd remembers */
+/* --- volume.c: glusterd, the trusted storage pool and the volume --- */
+#define OWN "/var/lib/glusterd" /* The state directory of glusterd. */
+/* Starts glusterd unless it is running, and waits until it responds. */
 void daemon_start(void);
-/* All volumes of a node share it: who ends it for a moment holds this meanwhile, and starts it by the second. Close it. */
+/* Locks glusterd, which all volumes of a node share. Hold the lock while stopping glusterd temporarily, and
+ * restart it with daemon_start_locked(). Returns a descriptor; close it to unlock. */
 int daemon_lock(void);
 void daemon_start_locked(void);
 bool daemon_answers(void);
-/* Ends glusterd, which serves all volumes here: the copies go on. False: it takes more than ten seconds. */
+/* Stops glusterd, which serves all volumes on this node. The brick processes keep running. Returns false if
+ * stopping takes more than ten seconds. */
 bool daemon_end(void);
-/* This volume is not used here any more: what it has started of gluster ends, or is left to another volume of haven's, for
- * that may be served by it. */
+/* Cleans up when this node stops using the volume. The gluster processes in this volume's cgroup are
+ * terminated. If another haven volume is in use, they are moved to its cgroup instead, because they may serve
+ * that volume too. */
 void daemon_leave(void);
-/* Makes the volume, on the group's first node, or waits until that has. A node that was installed anew is let in again. */
+/* Creates the volume if this is the group's first node, and otherwise waits until that node has created it. A
+ * reinstalled node rejoins the pool. */
 void volume_prepare(struct work *w);
-/* As copies_read(), where gluster answers. */
+/* Calls copies_read() with the current volume information, if gluster responds. */
 void volume_look(struct work *w);
-/* Takes nodes into the pool that are new in the group. */
+/* Adds the new nodes of the group to the pool. Only the first node does this. */
 void pool_complete(const struct work *w);
-/* How many are, with this one. */
+/* Returns the number of connected nodes in the pool, including this one. */
 size_t pool_connected(void);
 
-/* place.c: a node that was installed anew, and had a place in the pool before. */
-/* Whether this node's glusterd has peers or volumes. */
+/* --- place.c: restoring the pool membership of a reinstalled node --- */
+/* Returns true if this node's glusterd has peers or volumes. */
 bool place_known(void);
-/* Takes the place back, where that is certain; else waits, or ends with what a person does. False: nobody has the volume,
- * and all others have answered. */
+/* Restores this node's pool membership if its previous identity is certain. Otherwise reports what it is
+ * waiting for, or exits with instructions for the operator. Returns false only if all other nodes have
+ * responded and none has the volume. */
 bool place_take(const struct work *w);
-/* Has the others fill this node's copy, at the first start of this volume after place_take() of any, if it is empty. */
+/* Has the other nodes fill this node's brick if it is empty. Acts only at the first start of this volume
+ * after place_take() has restored the membership, for this or any other volume. */
 void place_fill(const struct work *w);
 
-/* heal.c: who has copies, and whether all are there and have everything. */
-/* `gluster volume info`: whose copies the volume was made with is first from now on, wherever the group names him. */
+/* --- heal.c: the location and health of the bricks --- */
+/* Parses the output of `gluster volume info`, and moves the nodes that have the volume's bricks to the front
+ * of `w`, regardless of their order in the group. */
 void copies_read(struct work *w, const char *info);
 struct heal {
-        bool away[NODES_MOST];    /* its copy is not connected */
-        unsigned long long files; /* that some copy lacks, or has otherwise */
-        unsigned long long split; /* of which nobody can say what is right */
+        bool away[NODES_MOST];    /* The node's brick is not connected. */
+        unsigned long long files; /* Files that are missing or different on some brick. */
+        unsigned long long split; /* Files in split brain. */
 };
-/* False: it is no such answer. */
+/* Parses the output of `gluster volume heal VOLUME info summary`. Returns false if `text` lists no brick. */
 bool heal_read(const struct work *w, const char *text, struct heal *ret);
-/* False: gluster does not say. */
+/* Queries the heal status. Returns false if gluster does not report it. */
 bool heal_ask(const struct work *w, struct heal *ret);
-/* Has gluster look at once for what it can heal: by itself it may rest for ten minutes. */
+/* Triggers a heal if all bricks are connected and files need healing. Gluster's own self-heal may wait for
+ * ten minutes. */
 void heal_hurry(const struct work *w, const struct heal *h);
-/* In words; false: all is well, and `text` is empty. */
+/* Describes the heal status in `text`. Returns false, with `text` empty, if the volume is healthy. */
 bool heal_describe(const struct work *w, const struct heal *h, char *text, size_t size);

@@ -1,3 +1,5 @@
+/* The part of haven-gluster that finds out which nodes have the bricks of a volume, and whether all bricks
+ * are connected and up to date. */
 #include "gluster/gluster.h"
 
 #include "base/text.h"
@@ -6,7 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Whose copy "10.0.0.1:/srv/brick" is; -1: nobody's of the group. */
+/* Returns the index of the node that has a brick such as "10.0.0.1:/srv/brick", or -1 if it is not in the
+ * group. */
 static int node_of(const struct work *w, const char *brick)
 {
         for (size_t i = 0; i < w->count; i++) {
@@ -17,7 +20,7 @@ static int node_of(const struct work *w, const char *brick)
         return -1;
 }
 
-/* What stands behind `mark` on this line; NULL: it is another one. */
+/* Returns the rest of `line` if it begins with `mark`, and NULL otherwise. */
 static const char *after(const char *line, const char *mark)
 {
         size_t n = strlen(mark);
@@ -25,7 +28,7 @@ static const char *after(const char *line, const char *mark)
         return strncmp(line, mark, n) == 0 ? line + n : NULL;
 }
 
-/* `node` comes to `place`, and those between go one further. */
+/* Moves `node` forward to index `place`, shifting the nodes in between back by one. */
 static void put_at(struct work *w, size_t place, size_t node)
 {
         const char *name = w->name[node], *address = w->address[node];
@@ -57,13 +60,15 @@ void copies_read(struct work *w, const char *info)
 
 static void at_least(unsigned long long *count, const char *number)
 {
-        unsigned long long n = strtoull(number, NULL, 10); /* "-" where nobody could count */
+        /* Gluster prints "-" if it has no count, which parses as 0. */
+        unsigned long long n = strtoull(number, NULL, 10);
 
         if (n > *count)
                 *count = n;
 }
 
-/* A paragraph for each copy. What one lacks is listed by the others, so it is counted where most of it is. */
+/* The output has one paragraph per brick. The files that one brick lacks are listed by each of the others, so
+ * the largest count is used instead of the sum. */
 bool heal_read(const struct work *w, const char *text, struct heal *ret)
 {
         int node = -1;

@@ -1,7 +1,8 @@
-/* haven-gluster - a volume of GlusterFS that each node of its group has mounted: the resource `gluster`.
+/* The haven-gluster helper program, which implements the `gluster` resource: a GlusterFS volume that every
+ * node of its group mounts.
  *
- * It is called as an agent of the Open Cluster Framework is, by havend. The commands of gluster may hang with the network
- * or a disk, and hang here. */
+ * haven-core calls the program like an OCF agent. The gluster commands can hang on the network or on a disk,
+ * and then block only this process. */
 #include "agent/agent.h"
 #include "agent/run.h"
 #include "base/mounts.h"
@@ -22,9 +23,9 @@
 #define COMMAND "/usr/sbin/gluster"
 #define CLIENT  "/sbin/mount.glusterfs"
 #define WORDS   14
-#define PAUSE   500000 /* us */
-#define MOUNTS  30     /* tries */
-#define BUSY    10     /* such pauses until who uses the directory loses it */
+#define PAUSE   500000 /* Microseconds between retries. */
+#define MOUNTS  30     /* Number of times that a failed mount is retried. */
+#define BUSY    10     /* Attempts to unmount a busy directory before a lazy unmount. */
 
 #define LOST                                                                                                 \
         ": the brick directory is empty. Check that its disk is mounted. For a new disk, see "               \
@@ -69,7 +70,7 @@ int ask(char text[static ANSWER_TEXT], char *const *words)
         return run(argv, span_s(60), text);
 }
 
-/* --- the directory --- */
+/* --- The mount point --- */
 
 static bool is_mounted(const struct work *w)
 {
@@ -84,7 +85,8 @@ static bool is_mounted(const struct work *w)
         return mounted;
 }
 
-/* By a process of its own, for it may wait as long as a node is silent. */
+/* Returns true if the mounted volume responds. Uses a child process, because the call can block for as long
+ * as a node is unresponsive. */
 static bool is_served(const struct work *w)
 {
         static char text[ANSWER_TEXT];
@@ -122,14 +124,16 @@ static void attach(const struct work *w)
                 text_format(options + n, sizeof(options) - n, ",%s", w->options);
         text_format(from, sizeof(from), "%s:/%s", w->address[w->self], w->volume);
         char *argv[] = {"/bin/mount", "-t", "glusterfs", "-o", options, from, (char *)w->mount, NULL};
-        for (int i = 0; run(argv, span_s(60), text) != 0; i++) { /* its servers may still be starting */
+        /* Retry, because the volume's servers may still be starting. */
+        for (int i = 0; run(argv, span_s(60), text) != 0; i++) {
                 if (i == MOUNTS)
                         fail(AGENT_FAILED, "cannot mount %s: %.300s", w->volume, text);
                 usleep(PAUSE);
         }
 }
 
-/* Whoever still works in it is told by errors, as where a disk is gone. */
+/* Unmounts the volume, lazily if it stays busy. Processes that still use it get errors, as if a disk had been
+ * removed. */
 static void detach(const struct work *w)
 {
         for (int i = 0; is_mounted(w); i++) {
@@ -142,7 +146,7 @@ static void detach(const struct work *w)
         }
 }
 
-/* --- what it is asked for --- */
+/* --- Actions --- */
 
 static void start(struct work *w)
 {
@@ -151,7 +155,8 @@ static void start(struct work *w)
         make_directory(w->mount);
         if (w->self < COPIES)
                 make_directory(w->brick);
-        if (!place_known()) /* before the daemon runs: it need not end again */
+        /* Restore the membership before glusterd starts, to avoid having to restart it. */
+        if (!place_known())
                 (void)place_take(w);
         daemon_start();
         volume_prepare(w);
@@ -162,7 +167,8 @@ static void start(struct work *w)
         }
 }
 
-/* Who goes while another copy lacks something, or is away, may take the last whole copy with him, or the quorum. */
+/* Waits until the volume is healthy or `w->end` is reached. Stopping while another brick is outdated or
+ * offline could remove the last complete replica, or cost the volume its quorum. */
 static void await_healing(const struct work *w)
 {
         char text[512];
@@ -194,7 +200,8 @@ bool copy_lost(const struct work *w)
                errno == ENODATA;
 }
 
-/* Files cannot be healed while a brick is offline, so they are no separate problem then. */
+/* Reports the problems of the volume. Files cannot be healed while a brick is offline, so pending files are
+ * then not reported separately. */
 static void report_health(const struct work *w, const struct heal *h)
 {
         bool all_online = true;
@@ -237,9 +244,9 @@ static void monitor(struct work *w)
                 fail(AGENT_DEGRADED, "%s%s", text, h.away[w->self] && copy_lost(w) ? LOST : "");
 }
 
-/* --- */
+/* --- Parameters and main() --- */
 
-/* "NAME ADDRESS NAME ADDRESS...", in the order of the group. */
+/* Parses the node list "NAME ADDRESS NAME ADDRESS...", which is in the order of the group. */
 static void take_nodes(struct work *w, const char *self)
 {
         static char text[NODES_MOST * 96];
@@ -275,7 +282,7 @@ int main(int argc, char **argv)
                                 "gluster in haven-mirror(5))\n");
                 return 2;
         }
-        /* a third of it is for the rest of a stop */
+        /* Reserve a third of the timeout for the steps of a stop that follow the wait for healing. */
         w.end = instant_add(instant_now(), span_ms(ms * 2 / 3));
         umask(022);
         if (strcmp(action, "start") == 0)

@@ -1,6 +1,9 @@
-/* The place of a node in the pool after it was installed anew: glusterd knows nobody there, and the others know its address
- * under the UUID that it had. With that UUID they take it back and tell it of their volumes. Its copy is then declared to be
- * new: only so does gluster count all that is missing in it, and nobody takes it for a whole one. */
+/* The part of haven-gluster that restores the pool membership of a reinstalled node.
+ *
+ * After a reinstallation, the local glusterd knows no peers, while the other nodes still know this node's
+ * address under its old UUID. Once this node uses that UUID again, the other nodes accept it and send it
+ * their volume definitions. Its brick is then reset. Only a reset makes gluster record all files as missing
+ * from the brick, so that the empty brick is not mistaken for a complete one. */
 #include "gluster/gluster.h"
 
 #include "agent/agent.h"
@@ -15,20 +18,20 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define ANEW      OWN "/haven-anew" /* this node has taken its place again */
+#define ANEW      OWN "/haven-anew" /* Marker file: the pool membership has been restored. */
 #define UUID_TEXT 37
-#define PAUSE     500000 /* us between questions */
-#define ENDS      6      /* tries */
-#define SURE      6      /* looks */
+#define PAUSE     500000 /* Microseconds between queries. */
+#define ENDS      6      /* Attempts to stop glusterd. */
+#define SURE      6      /* Queries before concluding that the node is in another pool. */
 
-/* What the others say. */
+/* What the other nodes report about the volume and this node. */
 struct place {
-        size_t having;      /* so many have the volume */
-        size_t agreeing;    /* of those, so many know this node as `self`, */
-        size_t strange;     /* and so many have never had it in their pool */
-        const char *silent; /* one that says nothing; NULL: all have answered */
+        size_t having;      /* Number of nodes that have the volume. */
+        size_t agreeing;    /* Those among them that know this node by the UUID `self`. */
+        size_t strange;     /* Those among them that do not have this node in their pool. */
+        const char *silent; /* A node that did not respond, or NULL if all did. */
         char self[UUID_TEXT];
-        char copy[COPIES][UUID_TEXT]; /* "": not known */
+        char copy[COPIES][UUID_TEXT]; /* UUID of each brick's node, or empty if unknown. */
 };
 
 static bool is_empty(const char *path)
@@ -45,15 +48,16 @@ static bool is_empty(const char *path)
         return empty;
 }
 
-/* --- what the others know --- */
+/* --- Querying the other nodes --- */
 
-/* It becomes the name of a file, and is what a stranger has said. */
+/* Validates a UUID, which comes from an untrusted peer and becomes a file name. */
 static bool is_uuid(const char *text)
 {
         return strlen(text) == UUID_TEXT - 1 && strspn(text, "0123456789abcdef-") == UUID_TEXT - 1;
 }
 
-/* The UUID right before `mark`, which ends there. */
+/* Extracts the UUID that directly precedes `mark`. `mark` must be followed by a space, a tab or '<'. Returns
+ * false if there is none. */
 static bool uuid_before(const char *text, const char *mark, char uuid[static UUID_TEXT])
 {
         size_t n = strlen(mark);
@@ -68,7 +72,7 @@ static bool uuid_before(const char *text, const char *mark, char uuid[static UUI
         return false;
 }
 
-/* `info`: of the volume, as XML. */
+/* Finds the UUID of the node that has the brick of `node`. `info` is the volume information in XML. */
 static bool find_copy(const struct work *w, const char *info, size_t node, char uuid[static UUID_TEXT])
 {
         char mark[640];
@@ -77,7 +81,8 @@ static bool find_copy(const struct work *w, const char *info, size_t node, char 
         return uuid_before(info, mark, uuid);
 }
 
-/* By its copy, where it has one; `ret_strange`: neither so nor otherwise. */
+/* Finds the UUID by which the node `other` knows this node: from this node's brick if it should have one, and
+ * otherwise from the pool list. Sets `ret_strange` if neither mentions this node. */
 static bool find_self(const struct work *w, char *other, const char *info, char uuid[static UUID_TEXT],
                       bool *ret_strange)
 {
@@ -123,7 +128,7 @@ static void ask_others(const struct work *w, struct place *ret)
         }
 }
 
-/* --- taking it --- */
+/* --- Restoring the membership --- */
 
 static void put(const char *path, const char *text)
 {
@@ -141,7 +146,7 @@ static int version(void)
         return number ? (int)strtol(number + strlen("glusterfs "), NULL, 10) * 10000 : 0;
 }
 
-/* False: one runs that somebody else has started. */
+/* Stops glusterd. Returns false if one is still running, which was then started outside haven. */
 static bool end_daemon(void)
 {
         for (int i = 0; i < ENDS && !daemon_end(); i++)
@@ -149,7 +154,8 @@ static bool end_daemon(void)
         return !daemon_answers();
 }
 
-/* Who the others are comes last: without them all of it is done again. */
+/* Writes this node's previous identity and its peers into glusterd's state, and restarts glusterd. The peers
+ * are written last, because an interrupted attempt is repeated only while there are none. */
 static void take(const struct work *w, const struct place *p)
 {
         char path[128], text[192];
@@ -172,7 +178,7 @@ static void take(const struct work *w, const struct place *p)
         daemon_start_locked();
 }
 
-/* Of several volumes the first one does. */
+/* Restores the membership under the lock, so that only the first of several starting volumes does it. */
 static void take_once(const struct work *w, const struct place *p)
 {
         int lock = daemon_lock();
@@ -205,8 +211,10 @@ bool place_known(void)
 
 bool place_take(const struct work *w)
 {
-        static int foreign;         /* looks in a row that have found another pool */
-        bool known = place_known(); /* asked first: who is let in now is known to the others by then, */
+        static int foreign; /* Number of queries that have found a different pool. */
+        /* Check this first. If the node joins the pool in the meantime, the other nodes know it by the time
+         * they are asked. */
+        bool known = place_known();
         struct place p;
 
         ask_others(w, &p);
@@ -216,7 +224,8 @@ bool place_take(const struct work *w)
                 progress("waiting for glusterd on %s", p.silent);
         else if (known && is_self(p.self))
                 progress("waiting for the definition of volume %s from the other nodes", w->volume);
-        else if (known && ++foreign < SURE) /* but for its UUID, a moment longer */
+        /* A node that has just joined may take a moment to be listed with its UUID. */
+        else if (known && ++foreign < SURE)
                 progress(
                         "checking whether the local glusterd is in the same gluster pool as the other nodes");
         else if (known)
@@ -240,7 +249,8 @@ bool place_take(const struct work *w)
         return true;
 }
 
-/* glusterd looks for the directories of copies only when it begins, and refuses before. */
+/* Resets this node's brick. glusterd must be restarted first, because it looks for brick directories only at
+ * startup and otherwise refuses the reset. */
 static void declare_new(const struct work *w)
 {
         static char text[ANSWER_TEXT];
@@ -254,13 +264,14 @@ static void declare_new(const struct work *w)
                 daemon_start_locked();
                 while (pool_connected() * 2 <= w->count)
                         usleep(PAUSE);
-                (void)ASK(text, "volume", "reset-brick", volume, copy,
-                          "start"); /* may have been done before */
+                /* Ignore a failure, because an earlier attempt may already have done this step. */
+                (void)ASK(text, "volume", "reset-brick", volume, copy, "start");
         } while (ASK(text, "volume", "reset-brick", volume, copy, copy, "commit", "force") != 0);
         close(lock);
 }
 
-/* Once for each volume: a directory that is empty later may be that of a disk which is not mounted. */
+/* This is done only once per volume. If the directory is empty later, the cause may be a disk that is not
+ * mounted. */
 void place_fill(const struct work *w)
 {
         char done[128];

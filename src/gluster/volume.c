@@ -1,3 +1,5 @@
+/* The part of haven-gluster that starts and stops glusterd, builds the trusted storage pool and creates the
+ * volume. */
 #include "gluster/gluster.h"
 
 #include "agent/agent.h"
@@ -18,12 +20,12 @@
 #include <unistd.h>
 
 #define DAEMON "/usr/sbin/glusterd"
-#define PAUSE  500000 /* us between questions */
-#define TRIES  60     /* of one command */
-#define SECOND 40     /* pauses until a second glusterd that was refused should answer as the first */
-#define ENDS   100    /* tenths of a second that its processes have to end */
+#define PAUSE  500000 /* Microseconds between queries. */
+#define TRIES  60     /* Retries of a failed gluster command. */
+#define SECOND 40     /* Pauses to wait for another glusterd if ours failed to start. */
+#define ENDS   100    /* Tenths of a second to wait for processes to exit. */
 
-/* --- the daemon --- */
+/* --- glusterd --- */
 
 bool daemon_answers(void)
 {
@@ -55,7 +57,7 @@ void daemon_start(void)
         close(lock);
 }
 
-/* One that somebody else has started is used as it is. */
+/* A glusterd that was started outside haven is used as it is. */
 void daemon_start_locked(void)
 {
         static const char *const own[] = {"/var/log/glusterfs", "/var/run", "/var/run/gluster"};
@@ -66,7 +68,7 @@ void daemon_start_locked(void)
                 return;
         for (size_t i = 0; i < COUNT(own); i++)
                 (void)mkdir(own[i], 0755);
-        /* where systemd starts it, too, one of them is refused */
+        /* If systemd starts glusterd at the same time, one of the two instances fails to start. */
         bool began = run((char *[]){DAEMON, NULL}, span_s(60), text) == 0;
         while (!daemon_answers()) {
                 if (!began && tries++ == SECOND)
@@ -76,7 +78,7 @@ void daemon_start_locked(void)
         }
 }
 
-/* "/system.slice/havend.service/haven.1/GROUP/VOLUME", or "". */
+/* Returns the cgroup of a process, such as "/system.slice/havend.service/haven.1/GROUP/VOLUME", or "". */
 static const char *cgroup_of(const char *pid, char path[static PATH_MAX])
 {
         static char text[PATH_MAX];
@@ -90,7 +92,7 @@ static const char *cgroup_of(const char *pid, char path[static PATH_MAX])
         return path;
 }
 
-/* Whether it is in the cgroup of another volume of haven's. */
+/* Returns true if `cgroup` belongs to another haven volume than the cgroup `own`. */
 static bool is_neighbour(const char *cgroup, const char *own)
 {
         const char *end = own + strlen(own);
@@ -100,7 +102,7 @@ static bool is_neighbour(const char *cgroup, const char *own)
         return end > own && strcmp(cgroup, own) != 0 && strncmp(cgroup, own, (size_t)(end - own) + 1) == 0;
 }
 
-/* What haven has started of gluster, and its starts of volumes. */
+/* A gluster process that haven has started, or a haven-gluster process that is starting a volume. */
 struct process {
         char pid[24], name[32];
         char cgroup[PATH_MAX];
@@ -142,7 +144,8 @@ static bool next_process(DIR *proc, struct process *ret)
         return false;
 }
 
-/* Signals glusterd, wherever it is of ours; or all that is in this volume's cgroup. How many there were. */
+/* If `daemon` is set, signals every glusterd that haven has started for any volume. Otherwise signals all
+ * gluster processes in this volume's cgroup. Returns the number of processes. */
 static int signal_all(int number, bool daemon)
 {
         DIR *proc = opendir("/proc");
@@ -174,7 +177,7 @@ bool daemon_end(void)
         return end_all(true);
 }
 
-/* One that is mounted, and so has a client of its own, or is about to be. */
+/* Finds the cgroup of another volume that is mounted (it has a client process) or is being started. */
 static bool find_neighbour(char cgroup[static PATH_MAX])
 {
         DIR *proc = opendir("/proc");
@@ -219,7 +222,7 @@ void daemon_leave(void)
                 (void)end_all(false);
 }
 
-/* --- the pool --- */
+/* --- The pool --- */
 
 static bool is_in_pool(const char *list, const char *address)
 {
@@ -231,7 +234,7 @@ static bool is_in_pool(const char *list, const char *address)
         return false;
 }
 
-/* No other machine may mount the volume. */
+/* Allows only the nodes of the group to mount the volume. */
 static int allow_nodes(const struct work *w)
 {
         static char text[ANSWER_TEXT];
@@ -289,9 +292,10 @@ static void gather_pool(const struct work *w)
         }
 }
 
-/* --- the volume --- */
+/* --- The volume --- */
 
-/* Commands of two nodes are in each other's way, and a node that has just joined refuses them for a while. */
+/* Runs a gluster command and retries it on failure. Commands from two nodes can conflict, and a node that has
+ * just joined rejects commands for a while. */
 static void order(char *const *words)
 {
         static char text[ANSWER_TEXT];
@@ -314,8 +318,9 @@ static void make(const struct work *w)
         for (size_t i = 0; i < COPIES; i++)
                 text_format(brick[i], sizeof(brick[i]), "%s:%s", w->address[i], w->brick);
         if (w->names_only)
+                /* "force" permits bricks on the root file system. */
                 ORDER("volume", "create", volume, "replica", "3", "arbiter", "1", brick[0], brick[1],
-                      brick[2], "force"); /* that is about bricks on the root disk */
+                      brick[2], "force");
         else
                 ORDER("volume", "create", volume, "replica", "3", brick[0], brick[1], brick[2], "force");
 }
@@ -325,7 +330,8 @@ static bool is_made(const struct work *w, char info[static ANSWER_TEXT])
         return ASK(info, "volume", "info", (char *)w->volume) == 0 && strstr(info, "Volume Name:");
 }
 
-/* Before its first start nobody has it, whatever a start that was cut short has left out. */
+/* Sets the options of the volume and starts it. The access restriction and the quorum are set whenever the
+ * volume has never been started, so an interrupted earlier attempt cannot leave them out. */
 static void settle(const struct work *w, const char *info)
 {
         char line[64], *volume = (char *)w->volume;
@@ -355,7 +361,7 @@ void volume_prepare(struct work *w)
         static char info[ANSWER_TEXT];
 
         while (!is_made(w, info)) {
-                daemon_start(); /* another volume that goes may have taken it along */
+                daemon_start(); /* A volume that was stopped may have terminated glusterd. */
                 if (strstr(info, "does not exist") && !place_take(w)) {
                         if (w->self == 0)
                                 make(w);
