@@ -1,11 +1,12 @@
+/* COBS encoding and CRC checking of the frames on serial lines (frame.h). */
 #include "heartbeat/frame.h"
 
 #include <assert.h>
 
 #define BORDER  0
-#define RUN_MAX 254 /* bytes after a code of 0xff, which stands for no zero */
+#define RUN_MAX 254 /* bytes that follow the code 0xff, which implies no zero after them */
 
-/* CRC-32 of IEEE 802.3, reflected, by half bytes. */
+/* Adds one byte to a reflected CRC-32 (IEEE 802.3), four bits at a time. */
 static uint32_t crc_add(uint32_t crc, uint8_t byte)
 {
         static const uint32_t half[16] = {
@@ -28,11 +29,12 @@ static uint32_t crc_of(const uint8_t *bytes, size_t n)
         return ~crc;
 }
 
-/* A code is the distance to the next zero, or 0xff where RUN_MAX bytes follow before one need be. */
+/* The state of the COBS encoder. Each code byte is the distance to the next zero, or 0xff if RUN_MAX bytes
+ * without a zero follow. */
 struct stuffing {
         uint8_t *frame;
         size_t n;
-        size_t code; /* where the open run's code will stand */
+        size_t code; /* offset of the code byte for the current run */
 };
 
 static void stuff(struct stuffing *s, uint8_t byte)
@@ -71,7 +73,8 @@ void frame_reader_init(struct frame_reader *r, size_t packet_most)
         *r = (struct frame_reader){.most = FRAME_SIZE(packet_most)};
 }
 
-/* Undoes the stuffing in place; what is written never overtakes what is read. False: a code points beyond. */
+/* Decodes COBS in place, which is safe because the output never overtakes the input. Returns false if a code
+ * points beyond the end. */
 static bool unstuff(uint8_t *bytes, size_t n, size_t *ret_n)
 {
         size_t to = 0;

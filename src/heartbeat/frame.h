@@ -1,10 +1,11 @@
-/* frame.h - packets on a line that carries bytes: where each begins and ends, and whether noise has touched
- * it.
+/* Framing of packets on a serial line: it marks where each packet begins and ends, and detects line noise.
+ * These functions have no side effects.
  *
- * A frame is 0, the packet and its CRC-32 (IEEE 802.3, big-endian) written without zeros (COBS: Cheshire and
- * Baker, "Consistent Overhead Byte Stuffing", SIGCOMM 1997), 0. So a zero is a border wherever a reader
- * joins, and what noise has broken ends at the next one. Two borders in a row enclose nothing. The CRC keeps
- * noise from being taken for forgery; what it lets pass, the seal does not. Pure. */
+ * A frame consists of a zero byte, the packet and its CRC-32 (IEEE 802.3, big-endian), and another zero byte.
+ * The packet and the CRC are encoded without zeros (COBS: Cheshire and Baker, "Consistent Overhead Byte
+ * Stuffing", SIGCOMM 1997). A zero is therefore always a delimiter, so a reader can start anywhere, and
+ * recovers from noise at the next zero. Two consecutive delimiters are ignored. The CRC keeps noise from
+ * being reported as a forged packet; errors that it misses are caught by authentication (seal.h). */
 #pragma once
 
 #include <stdbool.h>
@@ -12,28 +13,32 @@
 #include <stdint.h>
 
 #define FRAME_CRC 4
-/* Bytes of the frame around a packet of n: both borders, a code for each 254 bytes begun, and the CRC. */
+/* The maximum size of the frame for a packet of `n` bytes. It adds the CRC, a code byte for every 254 bytes
+ * or part thereof, and both delimiters. */
 #define FRAME_SIZE(n) ((n) + FRAME_CRC + ((n) + FRAME_CRC) / 254 + 1 + 2)
 
-/* Writes the frame of a packet of n > 0 bytes; `frame` has room for FRAME_SIZE(n). Bytes written. */
+/* Writes the frame for a packet of `n` > 0 bytes, and returns its length. `frame` must have room for
+ * FRAME_SIZE(n) bytes. */
 size_t frame_write(const uint8_t *packet, size_t n, uint8_t *frame);
 
 enum frame_found {
-        FRAME_NOTHING, /* goes on */
-        FRAME_PACKET,  /* a whole one */
-        FRAME_NOISE,   /* what stood between two borders is no frame */
+        FRAME_NOTHING, /* no frame has ended */
+        FRAME_PACKET,  /* a valid frame has ended */
+        FRAME_NOISE,   /* the bytes between two delimiters are not a valid frame */
 };
 
 struct frame_reader {
-        bool joined;     /* has seen a border: what stands before the first is somebody's end, not noise */
-        bool overflowed; /* longer than any frame */
+        /* A delimiter has been seen. The bytes before the first one are the end of an earlier frame, and do
+         * not count as noise. */
+        bool joined;
+        bool overflowed; /* the current input is longer than any valid frame */
         size_t most, n;
-        uint8_t bytes[]; /* most */
+        uint8_t bytes[]; /* capacity `most`, of which `n` are used */
 };
 
-/* Bytes of a reader for packets of up to `n`. */
+/* The number of bytes to allocate for a reader of packets of up to `n` bytes. */
 #define FRAME_READER_SIZE(n) (sizeof(struct frame_reader) + FRAME_SIZE(n))
 void frame_reader_init(struct frame_reader *r, size_t packet_most);
-/* Takes in one byte. With FRAME_PACKET, the packet is in `bytes` until the next call and *ret_n is its
+/* Consumes one byte. After FRAME_PACKET, the packet is in r->bytes until the next call, and *ret_n is its
  * length. */
 enum frame_found frame_read(struct frame_reader *r, uint8_t byte, size_t *ret_n);

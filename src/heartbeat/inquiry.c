@@ -1,3 +1,4 @@
+/* The wire format of the requests to a witness and of its answers (inquiry.h). */
 #include "heartbeat/inquiry.h"
 
 #include "base/bytes.h"
@@ -16,13 +17,14 @@
 #define ANSWER_LOST  4U
 #define ANSWER_OLDER 8U
 
-/* After the fixed part come fields (bytes.h). One that is not known is passed over, unless it must be. */
+/* The fixed part is followed by fields (bytes.h). An unknown field is skipped, unless its tag has the bit
+ * FIELD_REQUIRED. */
 #define FIELD_DOCUMENT      1
 #define FIELD_TOLD          2
 #define FIELD_STORAGE_ERROR 3
 #define FIELD_REQUIRED      0x80
 
-#define AGE_MOST (365LL * 24 * 3600 * 1000000) /* in microseconds; nobody waits longer */
+#define AGE_MOST (365LL * 24 * 3600 * 1000000) /* one year in microseconds; limits the timeouts */
 
 const char *inquiry_seal_name(const char *cluster, char name[static INQUIRY_SEAL_NAME])
 {
@@ -106,8 +108,8 @@ int answer_encode(const struct witness_answer *a, uint8_t *body, size_t size)
         return written(&w, body);
 }
 
-/* What stands among the fields that are left. An answer's document has no version before it, and nothing was
- * told to a witness: then these are NULL. */
+/* Reads the remaining fields. `ret_told` and `ret_version` are NULL for an answer, which has no FIELD_TOLD
+ * and no version in front of its replicated state. */
 static enum packet_refusal get_fields(struct reader *r, struct arbiter_memory *ret_told,
                                       struct version *ret_version, const uint8_t **ret_document,
                                       size_t *ret_size)

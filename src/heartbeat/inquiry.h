@@ -1,8 +1,8 @@
-/* inquiry.h - the bodies of the packets between a node and the witness: a question, its answer.
+/* Encodes and decodes the bodies of the packets between a node and a witness: requests and their answers.
  *
- * Sealed like a heartbeat (seal.h) with the cluster's key, but under a name of their own (inquiry_seal_name),
- * so that neither can be taken for the other. docs/protocol-arbiters.md shows them byte by byte. Nothing here keeps
- * state. */
+ * These packets are encrypted and authenticated with the cluster key, like heartbeats (seal.h). They use a
+ * different name (inquiry_seal_name()), so that neither type of packet can be mistaken for the other.
+ * docs/protocol-arbiters.md gives the exact format. These functions keep no state. */
 #pragma once
 
 #include "cluster/witness.h"
@@ -11,13 +11,14 @@
 
 #define INQUIRY_SEAL_NAME (NAME_SIZE + 8)
 
-/* "CLUSTER/witness": no cluster can be called so. */
+/* Writes "CLUSTER/witness", which is not a valid cluster name, to `name` and returns it. */
 const char *inquiry_seal_name(const char *cluster, char name[static INQUIRY_SEAL_NAME]);
 
-/* Bytes written, or -EMSGSIZE. */
+/* Both encoders return the number of bytes written, or -EMSGSIZE. */
 int question_encode(const struct witness_question *q, uint8_t *body, size_t size);
 int answer_encode(const struct witness_answer *a, uint8_t *body, size_t size);
 
-/* On any other answer than PACKET_ACCEPTED the result is worth nothing. Documents point into `body`. */
+/* The output of both decoders is valid only if they return PACKET_ACCEPTED. Its `document` points into
+ * `body`. */
 enum packet_refusal question_decode(const uint8_t *body, size_t n, struct witness_question *ret_question);
 enum packet_refusal answer_decode(const uint8_t *body, size_t n, struct witness_answer *ret_answer);

@@ -1,3 +1,4 @@
+/* Reads, writes, generates and rotates the cluster key (key.h). */
 #include "heartbeat/key.h"
 
 #include "base/encoding.h"
@@ -32,9 +33,10 @@ void key_wipe(struct keyring *keys)
         sodium_memzero(keys, sizeof(*keys));
 }
 
-/* Reading */
+/* --- Reading --- */
 
-/* The key is as good as its file is private: owned by root or by us, and closed to everyone else. */
+/* Verifies that the file keeps the key secret: it must belong to root or to the current user, and give no
+ * access to anyone else. */
 static int check_private(const char *path, const struct stat *st, char reason[static KEY_REASON])
 {
         if (!S_ISREG(st->st_mode)) {
@@ -66,7 +68,7 @@ static int read_private(const char *path, char *text, size_t size, char reason[s
                                  : "");
                 return -error;
         }
-        /* what is checked and what is read must be one file: by descriptor, not by name */
+        /* Check the descriptor and not the path, so that the file that is checked is the one that is read. */
         int error = fstat(fd, &st) == -1 ? -errno : check_private(path, &st, reason);
         ssize_t n = error ? 0 : read(fd, text, size - 1);
         if (n == -1 || (error && !*reason)) {
@@ -91,7 +93,8 @@ static int read_private(const char *path, char *text, size_t size, char reason[s
         return 0;
 }
 
-/* NUMBER HEX64. The message does not quote the line: it may be nearly a secret. */
+/* Parses a line of the form "NUMBER HEX64". Returns NULL, or an error message. The message does not quote the
+ * line, which may contain most of a key. */
 static const char *parse_key(const char *line, struct key *ret_key)
 {
         char *end;
@@ -166,7 +169,7 @@ int key_load(const char *path, struct keyring *ret_keys, char reason[static KEY_
         return error;
 }
 
-/* Writing */
+/* --- Writing --- */
 
 int key_save(const char *path, const struct keyring *keys)
 {

@@ -1,12 +1,12 @@
-/* key.h - the cluster's secret, in a file that root alone may read.
+/* The cluster key, and the file that stores it. Only the file's owner may have access to the file.
  *
- *     # anything after a sign like this is a comment
+ *     # a comment extends from this sign to the end of the line
  *     2 6b0d...64 hexadecimal digits
  *     1 91ac...
  *
- * The first key seals; both are accepted. To change the key without a pause, every node first gets the new
- * one in the second line, then the two lines change places everywhere, then the old one goes. The number is
- * for people, to tell the keys apart; it does not travel. */
+ * The first key is used for sending, and both keys are accepted. To rotate the key without an interruption,
+ * add the new key as the second line on every node, then swap the two lines on every node, and finally remove
+ * the old key. The number in front of a key tells the newer key from the older one, and is never sent. */
 #pragma once
 
 #include <stddef.h>
@@ -14,7 +14,7 @@
 
 #define KEY_BYTES  32
 #define KEYS_MAX   2
-#define KEY_REASON 512 /* room for the reason of a refusal */
+#define KEY_REASON 512 /* size of the buffer for an error message */
 
 struct key {
         uint32_t number;
@@ -26,24 +26,24 @@ struct keyring {
         struct key key[KEYS_MAX];
 };
 
-/* A new random key. */
+/* Generates a random key with the given number. */
 void key_generate(uint32_t number, struct key *ret_key);
 
-/* Takes the next of the three steps of a key rotation, and returns its description. Nodes that are one step apart have a key in
- * common. The higher number is the new key. */
+/* Takes the next of the three steps of a key rotation, and returns its description. Nodes that are one step
+ * apart have a key in common. The key with the higher number is the new one. */
 const char *key_rotate(struct keyring *keys);
 
-/* Reads the file. 0, or a negative errno: -EACCES for unsafe permissions, -EBADMSG for what cannot be read as
- * keys; then `reason` says what is wrong and what repairs it. The caller wipes the keyring with key_wipe().
- */
+/* Reads the key file. Returns 0 or a negative errno, such as -EACCES for unsafe permissions or -EBADMSG for
+ * invalid content. After an error, `reason` describes the problem and how to fix it. The caller must erase
+ * the keys with key_wipe() after use. */
 int key_load(const char *path, struct keyring *ret_keys, char reason[static KEY_REASON]);
 
-/* Replaces the file, mode 0600. 0, or a negative errno. */
+/* Replaces the key file with one of mode 0600. Returns 0 or a negative errno. */
 int key_save(const char *path, const struct keyring *keys);
 
 void key_wipe(struct keyring *keys);
 
-/* The password of databases and mirrors among each other, made from the older key: while two are there, some nodes may
- * have that one alone. */
+/* The size of the password that databases and mirrors use among themselves, including the null byte. */
 #define KEY_FOR_DATA (2 * KEY_BYTES + 1)
+/* Derives that password from the older key, because some nodes may have only that key during a rotation. */
 void key_for_data(const struct keyring *keys, char ret_text[static KEY_FOR_DATA]);

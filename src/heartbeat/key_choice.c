@@ -1,13 +1,14 @@
+/* Chooses the key for the packets to each peer during a key rotation (key_choice.h). */
 #include "heartbeat/key_choice.h"
 
-/* Messages from a peer in a row that tell of nothing newer from us: it does not open what it gets. Fewer than
- * a node's silence may last. */
+/* After this many consecutive messages without a new echo, the peer is assumed to be unable to decrypt this
+ * node's packets. That must take less time than the failure timeout. */
 #define UNANSWERED_MAX 2
 
 void key_choice_renew(struct key_choice *c, const struct seal *seal)
 {
         c->has_first = c->heard && c->key == seal->key[0].id;
-        c->tried = 0; /* that was another key */
+        c->tried = 0; /* The last trial used a different key. */
         c->until_try = 0;
         c->unanswered = 0;
 }
@@ -23,14 +24,15 @@ void key_choice_hear(struct key_choice *c, const struct seal *seal, uint32_t key
         if (key == seal->key[0].id || (echo != 0 && echo == c->tried))
                 c->has_first = true;
         else if (c->unanswered >= UNANSWERED_MAX)
-                c->has_first = false; /* it had it, and its file was changed back */
+                c->has_first = false; /* The peer's key file may have been reverted. */
 }
 
 size_t key_choice_for(struct key_choice *c, const struct seal *seal, uint32_t seq)
 {
         if (seal->count < 2 || c->has_first)
                 return 0;
-        if (!c->heard || c->key != seal->key[1].id) /* which it has nobody knows: each in its turn */
+        /* The peer's key is unknown, so alternate between both. */
+        if (!c->heard || c->key != seal->key[1].id)
                 return seq % 2;
         if (c->until_try-- > 0)
                 return 1;

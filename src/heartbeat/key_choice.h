@@ -1,10 +1,10 @@
-/* key_choice.h - which of our two keys a peer gets its packets sealed with, while the cluster's key is
- * changed.
+/* Chooses which of this node's two keys is used for the packets to a peer during a key rotation. These
+ * functions have no side effects.
  *
- * The first of the file is what we want to seal with, but the peer's file may not have it yet, for a minute
- * or for a week. It gets that key once it is known to have it: it has sealed with it, or has heard what we
- * sealed with it. Until then it gets the other one, and now and then a packet by the first, to find out. So a
- * node is heard as long as the two files have a key in common, whoever was given the new one first. Pure. */
+ * The first key in the file is preferred, but the peer's file may lack it for a long time. The first key is
+ * used once the peer is known to have it, because the peer has sent a packet with that key or has echoed one.
+ * Until then, the second key is used, with an occasional trial packet under the first. Two nodes can thus
+ * communicate as long as their files have a key in common, whichever of them got the new key first. */
 #pragma once
 
 #include "cluster/message.h"
@@ -13,23 +13,23 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define KEY_CHOICE_TRY 50 /* messages, 5 s of heartbeats: one of so many may be lost meanwhile */
+#define KEY_CHOICE_TRY 50 /* one message in this many (5 s of heartbeats) is a trial that may be lost */
 
-/* Of one peer. All zeros: nothing is known of it. */
+/* The state for one peer. All zeros means that nothing is known about the peer. */
 struct key_choice {
         bool heard;
-        uint32_t key;        /* of what it has sealed last */
-        bool has_first;      /* it opens what is sealed with our first */
-        uint32_t tried;      /* number of the last message by which that was tried */
-        uint32_t until_try;  /* messages */
-        uint32_t echoed;     /* the newest of ours that it has heard */
-        uint32_t unanswered; /* messages from it since then */
+        uint32_t key;        /* ID of the key of the peer's last message */
+        bool has_first;      /* the peer can decrypt packets that use this node's first key */
+        uint32_t tried;      /* sequence number of the last trial message */
+        uint32_t until_try;  /* messages until the next trial */
+        uint32_t echoed;     /* the newest message of this node that the peer has echoed */
+        uint32_t unanswered; /* messages from the peer since `echoed` last changed */
 };
 
-/* Our file has other keys now. */
+/* Must be called when this node's keys have changed. */
 void key_choice_renew(struct key_choice *c, const struct seal *seal);
-/* A genuine message has come, sealed with that key. `echo`: the newest message of this core that it names; 0:
- * none. */
+/* Records an authenticated message that used the key with the ID `key`. `echo` is the sequence number of this
+ * haven-core that the message echoes, or 0 if none. */
 void key_choice_hear(struct key_choice *c, const struct seal *seal, uint32_t key, uint32_t echo);
-/* The index into seal->key for message number `seq`. */
+/* Returns the index into seal->key of the key for message `seq`. */
 size_t key_choice_for(struct key_choice *c, const struct seal *seal, uint32_t seq);

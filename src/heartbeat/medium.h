@@ -1,11 +1,14 @@
-/* medium.h - one way of carrying sealed packets between nodes: UDP, a serial line, a shared disk.
+/* The interface between transport.c and a medium, which is one way of carrying packets between nodes: UDP, a
+ * serial line or a shared disk.
  *
- * A medium serves all links of its kinds (config.h: enum link_kind). Links are named by their index in
- * config.link, which all nodes agree on. It carries bytes and knows from which node they come: by the
- * address, the line, the place on the disk. That it says so proves nothing; transport.c opens the seal and
- * compares. A medium understands nothing of what it carries, never blocks, and keeps at most one packet per
- * receiver that it could not send yet: a newer one says all that an older one said. What is not there yet (an
- * address, a device) is a state and not an error: it is reported by on_change and tried again. */
+ * A medium serves all links of its types (enum link_kind in config.h). Links are identified by their index in
+ * config.link, which is the same on all nodes. A medium carries opaque bytes, and identifies their sender by
+ * its address, its serial line or its place on the disk. This is not proof of the sender, so transport.c
+ * authenticates each packet and compares the two.
+ *
+ * A medium never blocks. It queues at most one unsent packet per receiver, because a newer packet makes an
+ * older one obsolete. A missing address or device is not a fatal error: the medium reports it through
+ * `on_change`, and keeps retrying. */
 #pragma once
 
 #include "base/instant.h"
@@ -19,52 +22,55 @@
 
 struct medium;
 
-#define MEDIUM_NODE_SELF (-1) /* in on_change: our own end of the link */
-#define MEDIUM_NODE_NONE (-1) /* in on_refused: of no node, a stranger's */
+#define MEDIUM_NODE_SELF (-1) /* in `on_change`: this node's own end of the link */
+#define MEDIUM_NODE_NONE (-1) /* in `on_refused`: the sender is not a node */
 
-/* Hooks may send, and may not free the medium. */
+/* Callbacks from the medium, which run in the event loop. They may send packets, but must not free the
+ * medium. */
 struct medium_hooks {
-        /* A packet of up to `most` bytes (longer ones arrive as most + 1, cut), from that node by what the
-         * medium knows. `from`: its address, or NULL where there is none. `received` is read after the
-         * packet was (rules.md rule 19). */
+        /* A packet has arrived, apparently from `node`. A packet that is longer than `most` is truncated to
+         * `most` + 1 bytes. `from` is the source address, or NULL if the medium has no addresses. `received`
+         * is read from the clock after the packet was read (docs/rules.md, rule 19). */
         void (*on_packet)(void *user, int node, int link, const struct ip *from, const uint8_t *bytes,
                           size_t n, instant received);
-        /* Something came that is not worth opening: PACKET_STRANGER, PACKET_NOISE. */
+        /* Input was rejected before authentication, as PACKET_STRANGER or PACKET_NOISE. */
         void (*on_refused)(void *user, int node, int link, enum packet_refusal why, const struct ip *from,
                            instant received);
-        /* The other machine says that nobody listens there: its daemon is gone. A hint; anyone can forge it.
-         */
+        /* The other machine reports that no process is listening, so its havend is not running. This is only
+         * a hint, because anyone can forge it. */
         void (*on_unreachable)(void *user, int node, int link);
-        /* Sending to `node`, or having our own end of the link, now fails for another reason than before:
-         * once per change. `error`: 0 it works again, or a negative errno. May come from within create and
-         * send. */
+        /* The error state of sending to `node`, or of this node's own end of the link, has changed. `error`
+         * is a negative errno, or 0 if the link works again. This hook may be called from within `create` and
+         * `send`. */
         void (*on_change)(void *user, int node, int link, int error);
         void *user;
         size_t most;
 };
 
-/* What a medium can do. */
+/* The operations of one type of medium. */
 struct medium_kind {
-        unsigned carries; /* bit LINK_x for each kind of link it serves */
-        /* Opens all its links of node `self`. `config` is needed during the call only. 0, or a negative errno
-         * when there is no memory. */
+        unsigned carries; /* bit LINK_x is set for each type of link that the medium serves */
+        /* Opens all links of node `self` that the medium serves. `config` is used only during the call.
+         * Returns 0, or a negative errno if memory is lacking. */
         int (*create)(uv_loop_t *loop, const struct config *config, int self,
                       const struct medium_hooks *hooks, struct medium **ret_medium);
-        /* No hook is called any more; memory goes when the loop has run once. */
+        /* Closes the medium. No hook is called afterwards, and the memory is freed by the end of the next
+         * event loop iteration. */
         void (*free)(struct medium *m);
-        /* To a node that shares the link with us. 0, or the negative errno that on_change was told. */
+        /* Sends a packet to a node that shares the link with this node. Returns 0 or a negative errno, which
+         * `on_change` also reports. */
         int (*send)(struct medium *m, int node, int link, const uint8_t *bytes, size_t n);
-        /* Sends a packet whose loss says nothing about the link: a failure is ignored. NULL if the medium has no
-         * size test (size_test.h). */
+        /* Sends a packet whose loss says nothing about the link, so a failure is ignored. NULL if the medium
+         * has no size test (size_test.h). */
         void (*send_test)(struct medium *m, int node, int link, const uint8_t *bytes, size_t n);
-        /* How sending on it stands: 0, or the negative errno. */
+        /* Returns the current error of sending to `node` on the link: 0 or a negative errno. */
         int (*error)(const struct medium *m, int node, int link);
 };
 
-/* The first member of what create makes. */
+/* The first member of every structure that `create` allocates. */
 struct medium {
         const struct medium_kind *kind;
 };
 
 extern const struct medium_kind medium_udp, medium_serial;
-extern const struct medium_kind medium_relay; /* relay.h */
+extern const struct medium_kind medium_relay; /* see relay.h */

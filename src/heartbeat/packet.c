@@ -1,3 +1,4 @@
+/* Encodes and decodes the body of a heartbeat packet (packet.h). section.h lists its sections. */
 #include "heartbeat/packet.h"
 
 #include "base/bytes.h"
@@ -8,7 +9,7 @@
 #include <errno.h>
 #include <string.h>
 
-/* Flags of the fixed part. Readers ignore bits they do not know. */
+/* Flags in the fixed part of the body. Receivers ignore unknown bits. */
 enum {
         FLAG_WANTS_ANSWER = 1U << 0,
         FLAG_WANTS_GRANT = 1U << 1,
@@ -23,15 +24,15 @@ enum {
 
 enum { BALLOT_FLAG_REPLY = 1U << 0, BALLOT_FLAG_GRANTED = 1U << 1, BALLOT_FLAGS = 3 };
 
-/* In the upper half of a hold's state. */
+/* Flags in the upper four bits of the state byte in SECTION_HOLDS. */
 enum {
         HOLD_FLAG_UNFIT = 1U << 4,
         HOLD_FLAG_START_FAILED = 1U << 5,
         HOLD_FLAG_REFUSED = 1U << 6,
-        HOLD_FLAG_SEALED = 1U << 7, /* `sealed` follows; else it is the same as `epoch` */
+        HOLD_FLAG_SEALED = 1U << 7, /* `sealed` follows; otherwise it equals `epoch` */
 };
 
-/* In the upper half of a copy's state. */
+/* Flags in the upper four bits of the state byte in SECTION_COPIES. */
 enum {
         COPY_FLAG_ENDED = 1U << 6,
         COPY_FLAG_ASKS = 1U << 7, /* a request follows */
@@ -67,7 +68,7 @@ const char *packet_refusal_name(enum packet_refusal refusal)
         return refusal_name[refusal];
 }
 
-/* Encoding */
+/* --- Encoding --- */
 
 static void put_epoch(struct writer *w, struct epoch e)
 {
@@ -360,7 +361,8 @@ int packet_encode(const struct message *m, uint8_t *body, size_t size)
         return w.failed ? -EMSGSIZE : (int)(w.at - body);
 }
 
-/* Decoding. The reader remembers what is not there, `good` what cannot be; lengths are judged first. */
+/* --- Decoding. The reader records missing bytes, and `good` records invalid values. Length errors take
+ * precedence. --- */
 
 static struct version get_version(struct reader *r, bool *good)
 {
@@ -575,7 +577,7 @@ static void get_lock(struct reader *r, struct message *m, bool *good)
 
         *good = n > 1 && n < sizeof(m->lock) && name[0] == LOCK_MARK && !memchr(name, 0, n);
         if (*good)
-                memcpy(m->lock, name, n); /* the rest is zero */
+                memcpy(m->lock, name, n); /* The buffer is already zeroed, which terminates the name. */
 }
 
 static enum packet_refusal get_section(uint8_t tag, struct reader *r, struct message *m)
@@ -641,7 +643,7 @@ enum packet_refusal packet_decode(const uint8_t *body, size_t n, struct message 
                 if (r.failed)
                         return PACKET_BAD_LENGTH;
                 if (tag < SECTIONS && seen & 1U << tag)
-                        return PACKET_BAD_VALUE; /* said twice: which of them is meant? */
+                        return PACKET_BAD_VALUE; /* A repeated section would be ambiguous. */
                 seen |= tag < SECTIONS ? 1U << tag : 0U;
                 enum packet_refusal refusal = get_section(tag, &content, ret_message);
                 if (refusal != PACKET_ACCEPTED)
@@ -650,7 +652,7 @@ enum packet_refusal packet_decode(const uint8_t *body, size_t n, struct message 
         return PACKET_ACCEPTED;
 }
 
-/* --- what rides along --- */
+/* --- Piggybacked data --- */
 
 #define FIXED_SIZE (2 + 8 + 4 + 4 + 4 + 8 + 1 + 1 + 2 + 4 + 1 + 9)
 

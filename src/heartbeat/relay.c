@@ -1,3 +1,4 @@
+/* A medium that passes heartbeats between the transport and the arbiter disk (relay.h). */
 #include "heartbeat/relay.h"
 
 #include <errno.h>

@@ -1,3 +1,4 @@
+/* Key derivation, encryption and authentication of packets with libsodium (seal.h). */
 #include "heartbeat/seal.h"
 
 #include "base/bytes.h"
@@ -12,7 +13,7 @@ static_assert(PACKET_TAG == crypto_aead_xchacha20poly1305_ietf_ABYTES, "the tag 
 static_assert(SEAL_NONCE == crypto_aead_xchacha20poly1305_ietf_NPUBBYTES, "the nonce is libsodium's");
 static_assert(KEY_BYTES == crypto_aead_xchacha20poly1305_ietf_KEYBYTES, "the key is libsodium's");
 
-/* BLAKE2b keyed with the secret: one key for each purpose and cluster name. */
+/* Derives `n` bytes for one purpose and one cluster name, with BLAKE2b keyed by the secret. */
 static void derive(const struct key *from, const char *purpose, const char *cluster, uint8_t *to, size_t n)
 {
         crypto_generichash_state state;
@@ -96,10 +97,11 @@ int seal_close(const struct seal *s, const uint8_t *body, size_t n, uint8_t *pac
 {
         uint8_t nonce[SEAL_NONCE];
 
-        /* Random, not counted. All nodes seal with one key, and one nonce used twice would give the seal
-         * away. A counter of (node, boot, core, seq) repeats when a state file is restored from a backup, a
-         * machine is cloned, or two nodes are given one name: all of them happen. 192 random bits from the
-         * kernel do not repeat, and need no state that survives a restart. */
+        /* The nonce is random, not a counter. All nodes use the same key, and a nonce that is used twice
+         * would break the encryption and the authentication. A counter of (node, boot, core, seq) repeats if
+         * a state file is restored from a backup, a machine is cloned, or two nodes get the same name, and
+         * all of these happen. 192 random bits from the kernel do not repeat, and need no state that survives
+         * a restart. */
         randombytes_buf(nonce, sizeof(nonce));
         return seal_close_with(s, nonce, body, n, packet, size);
 }
@@ -116,7 +118,8 @@ enum packet_refusal seal_open(const struct seal *s, const uint8_t *packet, size_
                 return r.failed ? PACKET_TOO_SHORT : PACKET_NOT_HAVEN;
         uint8_t version = get_u8(&r);
         if (!r.failed && version > PACKET_VERSION)
-                return PACKET_FUTURE_VERSION; /* before the lengths, which are its own */
+                /* Checked first, because a later version may have other size limits. */
+                return PACKET_FUTURE_VERSION;
         if (n < PACKET_HEADER + PACKET_TAG)
                 return PACKET_TOO_SHORT;
         if (n > PACKET_MAX)

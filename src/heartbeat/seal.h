@@ -1,8 +1,9 @@
-/* seal.h - what makes a packet ours: encrypted and authenticated with the cluster's key.
+/* Encrypts and authenticates packets with the cluster key. The code calls this sealing a packet.
  *
- * XChaCha20-Poly1305 (draft-irtf-cfrg-xchacha-03, libsodium's crypto_aead_xchacha20poly1305_ietf) over the
- * body, with the clear header as associated data. The key is derived from the key file's and the cluster's
- * name, so that two clusters with one key file cannot read each other. */
+ * The body is encrypted with XChaCha20-Poly1305 (draft-irtf-cfrg-xchacha-03, libsodium's
+ * crypto_aead_xchacha20poly1305_ietf), with the unencrypted header as associated data. The key is derived
+ * from the key in the key file and from the cluster's name, so that two clusters with the same key file
+ * cannot read each other's packets. */
 #pragma once
 
 #include "heartbeat/key.h"
@@ -14,33 +15,36 @@
 #define SEAL_NONCE 24
 
 struct seal {
-        uint32_t cluster; /* text_id of its name */
+        uint32_t cluster; /* text_id() of the cluster's name */
         size_t count;
         struct {
-                uint32_t id; /* travels in the header; tells nothing of the key */
+                uint32_t id; /* sent in the header; reveals nothing about the key */
                 uint8_t key[KEY_BYTES];
         } key[KEYS_MAX];
 };
 
+/* Derives the packet keys. The first key encrypts, and all keys are accepted. The caller must erase them with
+ * seal_done(). */
 void seal_init(struct seal *s, const char *cluster, const struct keyring *keys);
-/* The same with the second key first, if there is one: for who may not have the first yet. */
+/* As seal_init(), but encrypts with the second key if there is one. This is for peers that may not have the
+ * first key yet. */
 void seal_init_second(struct seal *s, const char *cluster, const struct keyring *keys);
-/* Whether they are of the same keys, in the same order. */
+/* Returns whether both have the same cluster and the same keys, in the same order. */
 bool seal_equal(const struct seal *a, const struct seal *b);
-/* Wipes the keys. */
+/* Erases the keys from memory. */
 void seal_done(struct seal *s);
 
-/* Makes the packet around a body of `n` bytes. Bytes written, or -EMSGSIZE. */
+/* Builds the packet for a body of `n` bytes. Returns the number of bytes written, or -EMSGSIZE. */
 int seal_close(const struct seal *s, const uint8_t *body, size_t n, uint8_t *packet, size_t size);
-/* The same with a nonce of the caller's, who must never use it again with this key: for tests. */
+/* As seal_close(), but with a nonce from the caller, who must never use it again with this key. For tests. */
 int seal_close_with(const struct seal *s, const uint8_t nonce[static SEAL_NONCE], const uint8_t *body,
                     size_t n, uint8_t *packet, size_t size);
 
-/* Opens a packet into `body`, which has room for PACKET_BODY_MAX bytes. On any other answer than
- * PACKET_ACCEPTED, `body` is worth nothing and *ret_n is untouched. */
+/* Authenticates and decrypts a packet into `body`, which must have room for PACKET_BODY_MAX bytes. Unless the
+ * result is PACKET_ACCEPTED, `body` is invalid and *ret_n is unchanged. */
 enum packet_refusal seal_open(const struct seal *s, const uint8_t *packet, size_t n, uint8_t *body,
                               size_t *ret_n);
 
-/* The id of the key that sealed it, of a packet that seal_open() has accepted. */
+/* Returns the ID of the key of a packet that seal_open() has accepted. */
 uint32_t seal_key_of(const uint8_t *packet);
 bool seal_has_key(const struct seal *s, uint32_t id);

@@ -1,13 +1,16 @@
-/* section.h - the sections of a heartbeat packet's body. */
+/* The sections in the body of a heartbeat packet. */
 #pragma once
 
 #include "base/bytes.h"
 
-/* The body, big-endian: a fixed part that every message has, then sections, which are fields (bytes.h). What
- * is absent stands at its default. Known sections have exactly the content written here. To say more, a
- * release adds a section at the end of the enum: its put_...() in packet_encode(), its case in get_section().
- * Releases that do not know it skip it, unless its tag has the bit SECTION_REQUIRED: then they refuse the
- * whole packet, so that is for what is sent only once the document's feature level allows it. */
+/* The body is big-endian. A fixed part is followed by sections, which are encoded as fields (bytes.h). An
+ * absent section means the default value. A known section must have exactly the content that is listed
+ * below.
+ *
+ * To add a section, append it to the enum, call its put_...() function from packet_encode(), and handle it in
+ * get_section(). Older releases skip an unknown section, unless its tag has the bit SECTION_REQUIRED, in
+ * which case they reject the whole packet. Such a section may be sent only when the cluster's feature level
+ * allows it. */
 #define SECTION_REQUIRED 0x80
 
 enum section {
@@ -18,18 +21,20 @@ enum section {
         SECTION_BALLOT,    /* kind u8, flags u8 (1 reply, 2 granted), term u32, age u64 */
         SECTION_ORDER,     /* kind u8, id u32, group u32, node u8, lasts u64 */
         SECTION_RESULT,    /* id u32, error i8 */
-        SECTION_HOLDS,     /* per group: group u32, state u8 with flags below, epoch, [sealed] */
-        SECTION_DOCUMENT,  /* document.c's encoding */
+        SECTION_HOLDS,     /* per group: group u32, state u8 with flags (packet.c), epoch, [sealed] */
+        SECTION_DOCUMENT,  /* the replicated state, as cluster/document.c encodes it */
         SECTION_WATCHDOG,  /* watchdog u64; absent: not armed */
-        SECTION_NAMES,     /* from_id u32, to_id u32: text_id of their names */
-        SECTION_POST,      /* what rides along (src/watch/board.h); not part of the message */
+        SECTION_NAMES,     /* from_id u32, to_id u32: text_id() of the node names */
+        SECTION_POST,      /* piggybacked data (src/watch/board.h); not part of the message */
         SECTION_WANTS,     /* what the sender lacks: disk_error u8, unable u64; absent: nothing */
-        SECTION_COPIES, /* per group with copies: group u32, state u8 with flags below, position u64, [what it
-                           asks for: asked u64, serial u32, epoch] */
+        /* Per group with replicated data: group u32, state u8 with flags (packet.c), position u64, and for a
+         * request also asked u64, serial u32, epoch. */
+        SECTION_COPIES,
         SECTION_PENALTY, /* penalty u16; absent: 0 */
-        SECTION_LOCK,    /* the name of a lock that is asked for, of 2 to 31 bytes */
-        SECTION_PACE, /* flags u8 (1 young, 2 repeats), source u8, node u8, then u32 each: stood, needs, without and late in
-                            microseconds, ago in milliseconds; absent: nothing is said of it */
+        SECTION_LOCK,    /* the name of a requested lock, 2 to 31 bytes */
+        /* The report of delays: flags u8 (1 young, 2 repeats), source u8, node u8; then stood, needs, without
+         * and late as u32 microseconds, and ago as u32 milliseconds. Absent: no report. */
+        SECTION_PACE,
         SECTION_SIZE_TEST, /* size_test.h; not part of the message */
         SECTION_MIGRATIONS, /* after SECTION_HOLDS; per group in a live migration: group u32, phase u8, epoch */
         SECTIONS,

@@ -1,9 +1,10 @@
-/* Links over serial lines, each of which joins two nodes.
+/* The medium for serial lines (medium.h), each of which connects two nodes.
  *
- * A line is slow, and what it is given it says in full, however late. So a line is given one frame, and the
- * next when the first must have left at the line's speed; of the packets that come meanwhile only the newest
- * is kept. A heartbeat is thus never older than one frame's time when it leaves. A device that vanishes, or
- * is not there yet, is asked for again and again, ever more seldom. */
+ * A serial line is slow, and transmits everything that is written to it, however late. This code therefore
+ * writes one frame, and writes the next one only when the first must have been transmitted at the line's
+ * speed. Of the packets that are submitted in the meantime, only the newest is kept. A heartbeat thus waits
+ * for at most the duration of one frame. If a device is missing or disappears, opening it is retried at
+ * increasing intervals. */
 #include "base/log.h"
 #include "heartbeat/frame.h"
 #include "heartbeat/medium.h"
@@ -16,14 +17,15 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#define BITS_PER_BYTE 10 /* a start bit, eight, a stop bit */
+#define BITS_PER_BYTE 10 /* one start bit, eight data bits, one stop bit */
 #define RETRY_MIN     span_ms(250)
 #define RETRY_MAX     span_s(5)
-/* Reads per turn of the loop, so that a line of noise does not starve the timers. */
+/* The maximum number of reads per event loop iteration, so that a noisy line does not starve the timers. */
 #define TURN_MAX  4
 #define READ_SIZE 4096
 
-/* An open device. Apart from its line, since libuv closes it later than we do. */
+/* An open device. It is allocated separately from struct line, because libuv closes its handle
+ * asynchronously. */
 struct port {
         uv_poll_t poll;
         struct line *line;
@@ -35,15 +37,15 @@ struct line {
         int link, node;
         char device[sizeof(((struct config_serial *)0)->device)];
         int baud;
-        struct port *port; /* NULL: waiting for it */
+        struct port *port; /* NULL: the device is not open */
         int error;
         span retry;
-        uv_timer_t timer; /* without a port: to open it; with one: the line is free again */
-        instant free_at;  /* when all that was written has left */
-        size_t waiting;   /* bytes of `next`: the newest packet not framed yet; 0: none */
+        uv_timer_t timer; /* without `port`: retries the open; with it: sends the next frame */
+        instant free_at;  /* when everything that was written will have been transmitted */
+        size_t waiting;   /* length of `next`, the newest packet that is not framed yet; 0: none */
         size_t frame_n, frame_written;
-        uint8_t *next;  /* hooks.most */
-        uint8_t *frame; /* FRAME_SIZE(hooks.most) */
+        uint8_t *next;  /* hooks.most bytes */
+        uint8_t *frame; /* FRAME_SIZE(hooks.most) bytes */
         struct frame_reader *reader;
 };
 
@@ -51,7 +53,7 @@ struct serial_links {
         struct medium medium;
         uv_loop_t *loop;
         struct medium_hooks hooks;
-        int handles; /* still open; memory goes with the last */
+        int handles; /* open handles; this structure is freed when the last one closes */
         bool freed;
         size_t line_count;
         struct line line[LINKS_MAX * NODES_MAX];
@@ -76,14 +78,15 @@ static void start_timer(struct line *l, span after)
         uv_timer_start(&l->timer, on_timer, (uint64_t)(after.us + 999) / 1000, 0);
 }
 
-/* Writing */
+/* --- Writing --- */
 
 static span time_of(const struct line *l, size_t bytes)
 {
         return span_us((int64_t)bytes * BITS_PER_BYTE * 1000000 / l->baud);
 }
 
-/* 0 when the frame is written or has to wait for room, or a negative errno. */
+/* Writes the rest of the current frame. Returns 0 if it is complete or must wait for buffer space, otherwise
+ * a negative errno. */
 static int write_frame(struct line *l)
 {
         while (l->frame_written < l->frame_n) {
@@ -98,7 +101,8 @@ static int write_frame(struct line *l)
         return 0;
 }
 
-/* The device may be slower than its speed says: something else may hold it up. */
+/* Returns whether the output queue is empty. The device may transmit more slowly than its baud rate
+ * implies. */
 static bool is_drained(const struct line *l)
 {
         int left = 0;
@@ -108,7 +112,7 @@ static bool is_drained(const struct line *l)
 
 static void on_ready(uv_poll_t *poll, int status, int events);
 
-/* Writes what may be written now, and sees to it that the rest follows. */
+/* Writes as much as may be written now, and schedules the rest. */
 static void pump(struct line *l)
 {
         instant now = instant_now();
@@ -130,7 +134,7 @@ static void pump(struct line *l)
                 start_timer(l, span_max(span_between(now, l->free_at), span_ms(1)));
 }
 
-/* Reading */
+/* --- Reading --- */
 
 static void take_byte(struct line *l, uint8_t byte, instant received)
 {
@@ -149,7 +153,7 @@ static void take_byte(struct line *l, uint8_t byte, instant received)
         }
 }
 
-/* False when nothing more is there. */
+/* Reads and processes one buffer of input. Returns false if no more input is available. */
 static bool read_some(struct line *l)
 {
         uint8_t bytes[READ_SIZE];
@@ -181,7 +185,7 @@ static void on_ready(uv_poll_t *poll, int status, int events)
                 pump(l);
 }
 
-/* Opening and losing */
+/* --- Opening and closing devices --- */
 
 static void handle_closed(struct serial_links *s)
 {
@@ -235,7 +239,7 @@ static int port_open(struct line *l, int fd)
         l->links->handles++;
         l->port = p;
         error = uv_poll_start(&p->poll, UV_READABLE, on_ready);
-        assert(error == 0); /* it fails for closing handles only */
+        assert(error == 0); /* It fails only for a handle that is closing. */
         return 0;
 }
 
@@ -267,7 +271,8 @@ static void line_open(struct line *l)
         set_error(l, error);
 }
 
-/* It is gone: unplugged, or its other half has ended. */
+/* Closes a device that has failed, and schedules a retry. The device may have been unplugged, or the other
+ * end of a pseudoterminal may have been closed. */
 static void lose(struct line *l, int error)
 {
         port_close(l);
@@ -285,7 +290,7 @@ static void on_timer(uv_timer_t *timer)
                 line_open(l);
 }
 
-/* Life */
+/* --- Creation and destruction --- */
 
 static int line_init(struct serial_links *s, const struct config_serial *from, int link, int node)
 {
@@ -322,7 +327,7 @@ static void serial_free(struct medium *m)
                         port_close(&s->line[i]);
                 uv_close((uv_handle_t *)&s->line[i].timer, on_timer_closed);
         }
-        handle_closed(s); /* the one that stands for the medium itself */
+        handle_closed(s); /* Drop the reference that the medium itself holds. */
 }
 
 static int init_lines(struct serial_links *s, const struct config *config, int self)

@@ -1,4 +1,4 @@
-/* The schedule, the encoding and the results of the size tests. */
+/* The schedule, the encoding and the results of the packet size tests (size_test.h). */
 #include "heartbeat/size_test.h"
 
 #include "heartbeat/packet.h"
@@ -65,7 +65,8 @@ size_t size_test_pad(uint8_t *body, size_t n, uint16_t padding)
         return append(body, n, &(struct size_test_section){0}, padding);
 }
 
-/* *ret_rest is what follows the section's fixed members. */
+/* Reads the size test section, if the body has one. *ret_rest is the number of bytes after its fixed
+ * members. */
 static bool find(const uint8_t *body, size_t n, struct size_test_section *ret_section, size_t *ret_rest)
 {
         struct reader r;

@@ -1,12 +1,14 @@
-/* size_test.h - tests whether each network link carries the largest packet that the cluster can need.
+/* Tests whether each network link carries the largest packet that the cluster can need. The size_test_*()
+ * functions have no side effects.
  *
- * The receiver requests a test in a section of an ordinary heartbeat. The sender announces the test in its next heartbeat,
- * and then sends a padded copy of that heartbeat as a separate packet. A link on which the announcements arrive but the
- * copies do not drops large packets. No heartbeat is enlarged by the padding, so the test cannot lose one. Earlier
- * releases skip the section, and therefore never request or send a test packet.
+ * The receiver requests a test in a section of an ordinary heartbeat. The sender announces the test in its
+ * next heartbeat, and then sends a padded copy of that heartbeat as a separate packet. If the announcements
+ * arrive on a link but the copies do not, the link drops large packets. The padding never enlarges a
+ * heartbeat, so the test cannot cause the loss of one. Older releases skip the section, and therefore never
+ * request or send a test packet.
  *
- * The section is: requested padding u16 (0: no request), padding of the test packet that follows u16
- * (0: none follows). Only in the test packet, the padding follows. The module is pure. */
+ * The section consists of the requested padding as u16 (0: no request), and the padding of the announced test
+ * packet as u16 (0: none is announced). In the test packet, the padding itself follows. */
 #pragma once
 
 #include "base/instant.h"
@@ -19,14 +21,14 @@ struct transport;
 
 /* The tests between this node and one other node. All zeros is the initial state. */
 struct size_test {
-        struct incarnation peer; /* to which the rest refers */
-        instant requested;       /* by this node, last */
+        struct incarnation peer; /* the peer's incarnation, to which the other fields refer */
+        instant requested;       /* when this node last requested a test */
         bool announced;          /* the peer has answered that request */
         bool in_last_heartbeat;  /* the previous heartbeat to the peer had a section */
         uint16_t owed;           /* the padding that the peer has requested; 0: no open request */
         struct {
                 uint8_t missed; /* test packets in a row that were announced and have not arrived */
-                uint16_t size;  /* of the last one, as UDP payload */
+                uint16_t size;  /* size of the last test packet, as UDP payload */
         } link[WINDOW_LINKS];
 };
 
@@ -35,22 +37,25 @@ struct size_test_section {
         uint16_t announcement;
 };
 
-/* Whether the next heartbeat to the peer needs a section. `padding` is what this node wants tested; 0: nothing. */
+/* Returns whether the next heartbeat to the peer needs a section. `padding` is the size that this node wants
+ * tested, or 0 for no test. */
 bool size_test_next(struct size_test *t, instant now, uint16_t padding,
                     struct size_test_section *ret_section);
 /* Both functions append to a message of `n` bytes in a buffer of PACKET_BODY_MAX bytes, and return the new length. */
 size_t size_test_put(uint8_t *body, size_t n, const struct size_test_section *section);
 size_t size_test_pad(uint8_t *body, size_t n, uint16_t padding);
 
-/* Whether a decoded body is a test packet. */
+/* Returns whether a decoded body is a test packet. */
 bool size_test_is_padded(const uint8_t *body, size_t n);
+/* Records that a test packet has arrived on the link. */
 void size_test_passed(struct size_test *t, int link);
-/* For each copy of each accepted heartbeat. */
+/* Processes the peer's section. Must be called for each copy of each accepted heartbeat. */
 void size_test_receive(struct size_test *t, int link, struct incarnation peer, const uint8_t *body, size_t n);
-/* The UDP payload size of the test packets that the link drops persistently, or 0. */
+/* Returns the UDP payload size of the test packets that the link drops persistently, or 0. */
 size_t size_test_dropped(const struct size_test *t, int link);
 
-/* transport.c: the links must carry a heartbeat plus this many bytes. No tests are requested before the first call. */
+/* Requests tests of whether the links carry a heartbeat plus this many bytes. No tests are requested before
+ * the first call. This function and the next are in transport.c. */
 void transport_set_test_padding(struct transport *t, size_t bytes);
-/* size_test_dropped() for the packets from that node. */
+/* Returns size_test_dropped() for the packets from that node. */
 size_t transport_dropped_size(const struct transport *t, int node, int link);

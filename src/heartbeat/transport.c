@@ -1,3 +1,4 @@
+/* Connects the media (medium.h) with encryption, decoding and replay detection to implement transport.h. */
 #include "heartbeat/transport.h"
 
 #include "base/text.h"
@@ -14,7 +15,7 @@
 
 static_assert(WINDOW_LINKS == LINKS_MAX, "a window for every link");
 
-/* Who is refused sixty times a second, or replays as often, does not fill the log. */
+/* The minimum interval between reports of rejected packets, so that a flood of them does not fill the log. */
 #define TELL_AGAIN span_s(60)
 
 static const struct medium_kind *const media[] = {&medium_udp, &medium_serial, &medium_relay};
@@ -22,30 +23,30 @@ static const struct medium_kind *const media[] = {&medium_udp, &medium_serial, &
 
 struct sender {
         struct window window;
-        instant told[PACKET_REFUSALS]; /* when each was last reported */
+        instant told[PACKET_REFUSALS]; /* when each reason was last reported */
         struct transport_link link[LINKS_MAX];
         struct key_choice key;
         struct size_test size_test;
 };
 
 struct transport {
-        struct medium *medium[MEDIA]; /* NULL: no link needs it */
+        struct medium *medium[MEDIA]; /* NULL: no link uses that medium */
         int link_count;
         struct {
                 struct medium *medium;
-                bool to_all;    /* what is for another node comes here too */
-                bool carries;   /* posts too: the others are slow */
-                uint32_t peers; /* of ours: bit i, node i */
+                bool to_all;    /* the link also delivers packets for other nodes */
+                bool carries;   /* the link is fast enough for piggybacked data */
+                uint32_t peers; /* bit i: this node shares the link with node i */
         } link[LINKS_MAX];
         struct transport_hooks hooks;
         int self;
         int node_count;
         uint32_t members;
-        uint32_t id[NODES_MAX]; /* text_id of their names */
+        uint32_t id[NODES_MAX]; /* text_id() of each node's name */
         char cluster[NAME_SIZE];
         struct seal seal;
-        struct seal second;     /* the same with the other key first: for who may not have ours yet */
-        struct incarnation own; /* under which our messages are numbered */
+        struct seal second;     /* as `seal`, but with the second key first, for peers that lack the first */
+        struct incarnation own; /* the incarnation of this node's outgoing messages */
         struct sender sender[NODES_MAX];
         instant told_of_strangers;
         uint16_t test_padding; /* 0: this node requests no size tests */
@@ -54,10 +55,10 @@ struct transport {
         size_t body_n;
         uint8_t body[PACKET_BODY_MAX];
         uint8_t packet[PACKET_MAX];
-        uint8_t laden[PACKET_MAX]; /* the same with a post */
+        uint8_t laden[PACKET_MAX]; /* the same packet with piggybacked data or a size test */
 };
 
-/* Receiving */
+/* --- Receiving --- */
 
 static void count(struct transport *t, enum packet_refusal why, int link, const struct ip *from, instant at)
 {
@@ -93,11 +94,12 @@ static enum packet_refusal check_indices(const struct transport *t, const struct
         return m->to == t->self ? PACKET_ACCEPTED : PACKET_NOT_FOR_US;
 }
 
-/* Genuine it is; is it from that node, to us? Of another membership nothing counts but that the node lives,
- * which src/cluster wants to know; that much can be said while both lists agree on the two of us. */
+/* Checks that an authenticated message is from `node` and is meant for this node. A message with a different
+ * membership is accepted if both sides agree on these two nodes, because src/cluster must know that the
+ * sender is running. */
 static enum packet_refusal check_ends(const struct transport *t, struct message *m, int node)
 {
-        if (m->from_id != 0) { /* it may number nodes otherwise, as long as one of us is about to join */
+        if (m->from_id != 0) { /* Compare by name, because node numbers may differ while a node joins. */
                 if (m->from_id == t->id[t->self])
                         return PACKET_FROM_SELF;
                 if (m->from_id != t->id[node])
@@ -111,7 +113,7 @@ static enum packet_refusal check_ends(const struct transport *t, struct message 
         enum packet_refusal why = check_indices(t, m, node);
 
         if (why != PACKET_ACCEPTED && m->members != t->members)
-                return PACKET_OTHER_MEMBERSHIP; /* its indices mean nothing here */
+                return PACKET_OTHER_MEMBERSHIP; /* The sender's node indices are meaningless here. */
         return why;
 }
 
@@ -142,7 +144,8 @@ static enum packet_refusal judge(struct transport *t, int node, int link, const 
         return PACKET_REPLAYED;
 }
 
-/* Every copy has its own: one that came over a slow link has none. */
+/* Delivers the piggybacked data. This is done for every copy of a message, because a copy from a slow link
+ * has none. */
 static void take_post(struct transport *t, int node)
 {
         size_t n;
@@ -208,7 +211,7 @@ static void on_change(void *user, int node, int link, int error)
                 t->hooks.on_link(t->hooks.user, node, link, error);
 }
 
-/* Life */
+/* --- Creation and destruction --- */
 
 static void free_media(struct transport *t)
 {
@@ -330,14 +333,15 @@ bool transport_keys_hear(const struct transport *t, int node, const struct keyri
         return has || !s->key.heard;
 }
 
-/* Sending */
+/* --- Sending --- */
 
 static bool is_shared(const struct transport *t, int node, int link)
 {
         return t->link[link].peers & 1U << node;
 }
 
-/* The packet with what rides along, in t->laden; 0: nothing does. */
+/* Builds the packet with piggybacked data in t->laden, and returns its length. Returns 0 if there is no such
+ * data, or if it does not fit. */
 static size_t make_laden(struct transport *t, int node, const struct seal *seal, uint8_t *body, size_t n)
 {
         uint8_t post[POST_MAX];
@@ -365,7 +369,8 @@ static void send_test_packets(struct transport *t, int node, const struct seal *
         }
 }
 
-/* Whether the heartbeat gets a size test section. One with the replicated state might itself be too large for the link. */
+/* Returns whether the heartbeat gets a size test section. A heartbeat with the replicated state gets none,
+ * because it might itself be too large for the link. */
 static bool plan_size_test(struct transport *t, int node, const struct message *m,
                            struct size_test_section *ret_section)
 {
@@ -375,11 +380,11 @@ static bool plan_size_test(struct transport *t, int node, const struct message *
 
 int transport_send(struct transport *t, int node, const struct message *message)
 {
-        uint8_t body[PACKET_BODY_MAX]; /* not t->body: a hook that is reading it may be sending */
-        int result = -ENETUNREACH;     /* no link is shared */
+        uint8_t body[PACKET_BODY_MAX]; /* Not t->body, because the caller may be a hook that is reading it. */
+        int result = -ENETUNREACH;     /* the result if no link is shared with the node */
 
         int length = packet_encode(message, body, sizeof(body));
-        assert(length > 0); /* PACKET_BODY_MAX holds the longest message */
+        assert(length > 0); /* PACKET_BODY_MAX is large enough for any message. */
         t->own = message->incarnation;
         const struct seal *seal =
                 key_choice_for(&t->sender[node].key, &t->seal, message->seq) == 0 ? &t->seal : &t->second;
@@ -420,7 +425,7 @@ size_t transport_dropped_size(const struct transport *t, int node, int link)
         return size_test_dropped(&t->sender[node].size_test, link);
 }
 
-/* Figures */
+/* --- Statistics --- */
 
 const struct transport_refusal *transport_refusals(const struct transport *t)
 {

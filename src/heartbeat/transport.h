@@ -1,9 +1,10 @@
-/* transport.h - messages between nodes: sealed once, sent on every link, judged as they arrive.
+/* Sends and receives the messages between nodes, in the event loop of haven-core. Each message is sent on
+ * every link, and each incoming packet is authenticated and checked for replay.
  *
- * What comes out of on_message has been made by the node it names, for us, in this cluster, and is newer than
- * everything heard from that node before. Two things are left to the receiver: whether the node hears *us*
- * now, which the echo in the message says, and whether its `members` are ours (rules.md rule 26).
- * Everything refused is counted by reason. */
+ * A message that `on_message` delivers was created by the node that it names, for this node and in this
+ * cluster. It is newer than all earlier messages from that node. The receiver must still check whether the
+ * sender currently receives this node's messages, which the echo shows, and whether the sender's `members`
+ * match its own (docs/rules.md, rule 26). Rejected packets are counted by reason. */
 #pragma once
 
 #include "cluster/message.h"
@@ -17,66 +18,75 @@
 struct transport;
 struct medium;
 
-#define POST_MAX 1200 /* with a heartbeat around it, it seldom needs a second Ethernet frame */
+#define POST_MAX 1200 /* bytes of piggybacked data; with a heartbeat, usually one Ethernet frame */
 
-/* Any of them may be NULL but on_message. They may send, and may not free the transport. */
+/* Callbacks, of which all but `on_message` may be NULL. They may send messages, but must not free the
+ * transport. */
 struct transport_hooks {
-        /* The first copy of a message. `m` is valid until the hook returns. `received` is fresh: read after
-         * the packet was. */
+        /* The first copy of a message has arrived. `m` is valid until the hook returns. `received` is read
+         * from the clock after the packet was read. */
         void (*on_message)(void *user, const struct message *m, int link, instant received);
-        /* A further copy on another link: nothing new, but the link carries. */
+        /* Another copy of a message has arrived on another link, which shows only that the link works. */
         void (*on_copy)(void *user, int node, int link, instant received);
-        /* The kernel there says that nobody listens: its daemon is gone. A hint that anyone can forge. */
+        /* The other machine reports that no process is listening, so its havend is not running. This is only
+         * a hint, because anyone can forge it. */
         void (*on_hint)(void *user, int node, int link);
-        /* A packet was refused; once a minute for each reason and node (-1: strangers), for the log. `from`:
-         * NULL where the link has no addresses. */
+        /* A packet was rejected, and should be logged. Called at most once a minute for each reason and node;
+         * `node` is -1 for an unknown sender. `from` is NULL if the link has no addresses. */
         void (*on_refused)(void *user, int node, int link, enum packet_refusal why, const struct ip *from);
-        /* What rides along in a packet to `node`, up to POST_MAX bytes and `size` of them: bytes written, 0
-         * nothing. Only over links that carry much (UDP). It may be lost, doubled and late. */
+        /* Supplies data to piggyback on a packet to `node`. Writes up to `size` bytes, which is at most
+         * POST_MAX, and returns their number, or 0 for no data. The data is sent only on UDP links, and may
+         * be lost, duplicated or delayed. */
         size_t (*post)(void *user, int node, uint8_t *bytes, size_t size);
-        /* What rode along: from that node, for us, in this cluster, and not a replay. */
+        /* Delivers piggybacked data. The data is from that node, for this node and this cluster, and is not a
+         * replay. */
         void (*on_post)(void *user, int node, const uint8_t *bytes, size_t n);
-        /* Sending on a link fails, or works again (error 0); node -1: our own end of it. Once per change; may
-         * be called from within transport_new() and transport_send(). */
+        /* Sending on a link has begun to fail, or works again (`error` is 0). `node` is -1 for this node's
+         * own end of the link. Called once per change, possibly from within transport_new() or
+         * transport_send(). */
         void (*on_link)(void *user, int node, int link, int error);
         void *user;
 };
 
 struct transport_refusal {
         uint64_t count;
-        struct ip from; /* of the last one; family 0: its link has no addresses */
+        struct ip from; /* source of the last such packet; family 0: its link has no addresses */
         int link;
         instant at;
 };
 
 struct transport_link {
         uint64_t sent;
-        uint64_t received; /* accepted, copies among them */
+        uint64_t received; /* accepted packets, including `copies` */
         uint64_t copies;
         uint64_t errors;
-        int error; /* now: 0, or a negative errno */
+        int error; /* current state: 0 or a negative errno */
 };
 
-/* `config` and `keys` are needed during the call only. 0, or a negative errno. */
+/* Opens the links of node `self`. `config` and `keys` are used only during the call. Returns 0 or a negative
+ * errno. */
 int transport_new(uv_loop_t *loop, const struct config *config, int self, const struct keyring *keys,
                   const struct transport_hooks *hooks, struct transport **ret_transport);
-/* No hook is called any more; memory goes when the loop has run once. */
+/* Closes the transport. No hook is called afterwards. The event loop must run once more to free all
+ * memory. */
 void transport_free(struct transport *t);
 
-/* The medium of the arbiter's disk, for relay.h; NULL: no link is of that kind. */
+/* Returns the medium of the arbiter disk (relay.h), or NULL if there is no such link. */
 struct medium *transport_relay(struct transport *t);
 
-/* Changes the keys while running. False: they were the same. */
+/* Replaces the keys at run time. Returns false if they are unchanged. */
 bool transport_set_keys(struct transport *t, const struct keyring *keys);
-/* Whether that node would be heard with these keys in place of ours: false if what came last from it was
- * sealed with none of them. True as long as nothing has come. */
+/* Returns whether `keys` would accept the last message from that node. Also returns true if no message has
+ * arrived yet. */
 bool transport_keys_hear(const struct transport *t, int node, const struct keyring *keys);
 
-/* Seals once and sends on every link of that node. Fills in nothing: the message is complete. 0 when it left
- * on one link at least, else a negative errno. */
+/* Encrypts the complete message `m`, and sends it on every link to that node. Returns 0 if it was sent on at
+ * least one link, otherwise a negative errno. */
 int transport_send(struct transport *t, int node, const struct message *m);
 
-/* Indexed by enum packet_refusal; PACKET_ACCEPTED counts what was accepted. */
+/* Returns the packet counters, indexed by enum packet_refusal. The entry PACKET_ACCEPTED counts the accepted
+ * packets. */
 const struct transport_refusal *transport_refusals(const struct transport *t);
-/* One that is shared with that node, by its index in config.link. */
+/* Returns the statistics of a link, which this node must share with `node`. `link` is the index in
+ * config.link. */
 void transport_link(const struct transport *t, int node, int link, struct transport_link *ret_link);

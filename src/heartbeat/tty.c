@@ -1,3 +1,4 @@
+/* Opens, locks and configures the devices of serial heartbeat links (tty.h). */
 #include "heartbeat/tty.h"
 
 #include <dirent.h>
@@ -15,7 +16,8 @@
 #include <termios.h>
 #include <unistd.h>
 
-/* Those that config/value_link.c accepts. */
+/* Returns the termios constant for a baud rate, or B0. The table has the rates that config/value_link.c
+ * accepts. */
 static speed_t speed_of(int baud)
 {
         static const struct {
@@ -31,7 +33,7 @@ static speed_t speed_of(int baud)
         return B0;
 }
 
-/* --- who has it --- */
+/* --- Finding other users of the device --- */
 
 static bool has_open(const char *pid, dev_t device)
 {
@@ -65,7 +67,8 @@ static void read_name(const char *pid, char *name, size_t size)
                 fclose(f);
 }
 
-/* The first process but us that has the device open. Reads all of /proc: milliseconds. */
+/* Names the first other process that has the device open. This scans all of /proc, which takes
+ * milliseconds. */
 static void find_owner(dev_t device, char owner[static TTY_OWNER])
 {
         DIR *proc = opendir("/proc");
@@ -84,9 +87,10 @@ static void find_owner(dev_t device, char owner[static TTY_OWNER])
                 closedir(proc);
 }
 
-/* --- ours alone --- */
+/* --- Exclusive access --- */
 
-/* TIOCEXCL keeps out everybody who opens it later, but not root, who asks by flock(2) as we do. */
+/* Locks the device. TIOCEXCL makes later opens fail, except for root, so programs that run as root are
+ * expected to respect flock(2). */
 static int take(int fd)
 {
         if (flock(fd, LOCK_EX | LOCK_NB) == -1)
@@ -101,14 +105,15 @@ static int make_raw(int fd, speed_t speed)
         if (tcgetattr(fd, &t) == -1)
                 return -errno;
         cfmakeraw(&t);
-        t.c_cflag |= CLOCAL | CREAD;              /* a cable of three wires has no modem lines */
-        t.c_cflag &= ~(CRTSCTS | HUPCL | CSTOPB); /* nobody's reset hangs on our going */
+        t.c_cflag |= CLOCAL | CREAD; /* A three-wire cable has no modem control lines. */
+        /* No hangup on close, which could reset an attached device. */
+        t.c_cflag &= ~(CRTSCTS | HUPCL | CSTOPB);
         t.c_iflag |= IGNBRK;
-        t.c_cc[VMIN] = 1; /* nothing there is EAGAIN, so that 0 means hung up */
+        t.c_cc[VMIN] = 1; /* An empty read then gives EAGAIN, so that 0 means a hangup. */
         t.c_cc[VTIME] = 0;
         if (cfsetispeed(&t, speed) == -1 || cfsetospeed(&t, speed) == -1 || tcsetattr(fd, TCSANOW, &t) == -1)
                 return -errno;
-        /* bytes of before we came are nobody's heartbeat */
+        /* Discard stale data from before the device was opened. */
         return tcflush(fd, TCIOFLUSH) == -1 ? -errno : 0;
 }
 

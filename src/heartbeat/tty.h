@@ -1,11 +1,14 @@
-/* tty.h - a serial device for us alone: opened, locked, raw, at its speed (termios(3), ioctl_tty(2)). */
+/* Opens a serial device for exclusive use, in raw mode and at a given speed (termios(3), ioctl_tty(2)). */
 #pragma once
 
 #include <stddef.h>
 
-/* Opens it for reading and writing without blocking, without modem lines and without becoming its terminal.
- * The descriptor, or a negative errno: -EBUSY when another program has locked it, -ENOTTY when it is no
- * serial device. `owner` names another program that has it open ("minicom (pid 812)"), or is empty: also when
- * we got it, for a getty locks nothing and takes half of what arrives. */
+/* The size of the buffer for the name of another program that has the device open. */
 #define TTY_OWNER 64
+/* Opens the device for non-blocking reading and writing. The modem control lines are ignored, and the device
+ * does not become the controlling terminal. Returns the descriptor or a negative errno: -EBUSY if another
+ * program has locked the device, and -ENOTTY if it is not a serial device.
+ *
+ * `owner` receives the name of another program that has the device open, such as "minicom (pid 812)", or "".
+ * It is also set on success, because a getty takes no lock but consumes part of the input. */
 int tty_open(const char *path, int baud, char owner[static TTY_OWNER]);

@@ -1,12 +1,14 @@
-/* Links over UDP: to each node alone, or to everybody in a multicast group or a network at once.
+/* The medium for UDP links (medium.h): unicast, multicast and broadcast.
  *
- * A link has a socket (udp_socket.h) for each node that it is sent to alone, or one for all. What is sent to
- * a machine that is off waits in the kernel for an answer to ARP or neighbour discovery, up to three
- * seconds, and fills the send buffer of its socket: in one that all share it would keep us from those that
- * live. All have the same address and port, by which the others know us. Sockets that cannot be had, because
- * our address is not there yet, are asked for again every second. Senders are known by their addresses. A
- * packet is for one node whatever carries it; told to all, it is for that node to keep and for the others to
- * drop, which transport.c sees by the name inside. */
+ * A unicast link has one socket per peer (udp_socket.h), and a multicast or broadcast link has a single
+ * socket. Packets for a machine that is off wait in the kernel for ARP or neighbor discovery for up to three
+ * seconds, and fill the socket's send buffer. With a shared socket, they would block the packets for the
+ * running nodes (docs/rules.md, rule 32). All sockets of a link have the same address and port, because nodes
+ * identify senders by their address. If a socket cannot be opened, for example because this node's address is
+ * missing, this is retried every second.
+ *
+ * Every packet is meant for one node, even on a multicast or broadcast link. On the other nodes, transport.c
+ * drops the packet because of the receiver that it names. */
 #include "heartbeat/medium.h"
 #include "heartbeat/udp_socket.h"
 
@@ -20,19 +22,21 @@
 #include <unistd.h>
 
 #define RETRY_MS 1000
-/* Taken from a socket in one turn of the loop, so that a flood does not starve the timers. */
+/* Limits on what is read from one socket in one event loop iteration, so that a flood does not starve the
+ * timers. */
 #define ERRORS_A_TURN  64
 #define PACKETS_A_TURN 8
 
 struct peer {
-        struct ip ip; /* family 0: has no such link */
+        struct ip ip; /* family 0: the node is not on this link */
         struct sockaddr_storage to;
         socklen_t to_size;
         int error;
-        bool from_network; /* the error came back by ICMP: only a packet of the peer disproves it */
+        bool from_network; /* `error` came from ICMP, and only a packet from the peer clears it */
 };
 
-/* An open socket. Apart from its link, since libuv closes it later than we do. */
+/* An open socket. It is allocated separately from struct link, because libuv closes its handle
+ * asynchronously. */
 struct door {
         uv_poll_t poll;
         struct link *link;
@@ -43,11 +47,12 @@ struct door {
 struct link {
         struct udp_links *links;
         bool used;
-        int index; /* in config.link */
+        int index; /* index in config.link */
         struct udp_place place;
-        bool open;                    /* else waiting for it */
-        struct door *door[NODES_MAX]; /* by whom it leads to; of a link to all: ours alone */
-        int error;                    /* of our own end */
+        bool open; /* false: the sockets could not be opened yet */
+        /* indexed by peer; multicast and broadcast use only this node's entry */
+        struct door *door[NODES_MAX];
+        int error; /* error of this node's own end */
         struct peer peer[NODES_MAX];
 };
 
@@ -57,14 +62,14 @@ struct udp_links {
         struct medium_hooks hooks;
         int self;
         int node_count;
-        struct link link[LINKS_MAX]; /* as config.link */
+        struct link link[LINKS_MAX]; /* indexed like config.link */
         uv_timer_t retry;
-        int handles; /* still open; memory goes with the last */
+        int handles; /* open handles; this structure is freed when the last one closes */
         bool freed;
-        uint8_t buffer[]; /* hooks.most + 1 */
+        uint8_t buffer[]; /* hooks.most + 1 bytes */
 };
 
-/* What is known of each direction */
+/* --- Error state of each direction --- */
 
 static void set_own_error(struct link *l, int error)
 {
@@ -95,14 +100,14 @@ static int find_peer(const struct link *l, const struct ip *ip)
         return -1;
 }
 
-/* Receiving */
+/* --- Receiving --- */
 
 static void take_error(struct link *l, const struct ip *to, const struct sock_extended_err *e)
 {
         const struct medium_hooks *hooks = &l->links->hooks;
         int node = find_peer(l, to);
 
-        /* EMSGSIZE: the kernel has learned the path's MTU, and fragments the next packet */
+        /* After EMSGSIZE, the kernel knows the path MTU and fragments the next packet. */
         if (node == -1 || e->ee_errno == EMSGSIZE)
                 return;
         if (e->ee_errno != ECONNREFUSED)
@@ -111,8 +116,8 @@ static void take_error(struct link *l, const struct ip *to, const struct sock_ex
                 hooks->on_unreachable(hooks->user, node, l->index);
 }
 
-/* The error queue names the packet's destination, which the socket's plain error does not (ip(7),
- * IP_RECVERR). False when it is empty. */
+/* Reads one entry of the error queue, and returns false if the queue is empty. Unlike the socket's pending
+ * error, the entry names the packet's destination (ip(7), IP_RECVERR). */
 static bool read_error(const struct door *d)
 {
         struct sockaddr_storage to;
@@ -143,12 +148,12 @@ static void read_errors(const struct door *d)
 
         for (int i = 0; i < ERRORS_A_TURN && !d->closed && read_error(d); i++)
                 ;
-        /* reading it clears it; left standing it would wake us for ever */
+        /* Reading SO_ERROR clears it. A pending error would wake the event loop forever. */
         if (!d->closed)
                 getsockopt(d->fd, SOL_SOCKET, SO_ERROR, &pending, &size);
 }
 
-/* False when there was none. */
+/* Reads and delivers one packet. Returns false if none was available. */
 static bool read_packet(const struct door *d)
 {
         struct link *l = d->link;
@@ -170,15 +175,16 @@ static bool read_packet(const struct door *d)
                 return true;
         }
         if (node == u->self && l->place.kind != LINK_UDP)
-                return true; /* our own word to all */
+                return true; /* This is the node's own multicast or broadcast. */
         if (l->peer[node].from_network)
                 set_peer_error(l, node, 0, false);
         u->hooks.on_packet(u->hooks.user, node, l->index, &ip, u->buffer, (size_t)n, received);
         return true;
 }
 
-/* A core that has much to do turns seldom, and says much in each turn. With one packet a turn it would read the answers
- * later and later, and at last when the lease that they renew is over. */
+/* Reads several packets per call. A busy haven-core has long event loop iterations, and sends many messages
+ * in each. With one packet per iteration, it would read the replies later and later, and finally after the
+ * lease that they renew has expired. */
 static void on_readable(uv_poll_t *poll, int status, int events)
 {
         const struct door *d = poll->data;
@@ -187,12 +193,12 @@ static void on_readable(uv_poll_t *poll, int status, int events)
                 read_errors(d);
         for (int i = 0; i < PACKETS_A_TURN && !d->closed && read_packet(d); i++)
                 ;
-        /* on POLLERR, which the error queue raises, libuv stops watching */
+        /* libuv stops polling after POLLERR, which the error queue raises. */
         if (status < 0 && !d->closed)
                 uv_poll_start(poll, UV_READABLE, on_readable);
 }
 
-/* Sockets */
+/* --- Sockets --- */
 
 static void on_door_closed(uv_handle_t *handle);
 
@@ -203,7 +209,7 @@ static void door_close(struct door *d)
         close(d->fd);
 }
 
-/* The socket is the door's from then on, or closed. */
+/* Starts polling the socket. Takes ownership of `fd`, and closes it on failure. */
 static int door_open(struct link *l, int fd, struct door **ret_door)
 {
         struct door *d = calloc(1, sizeof(*d));
@@ -219,12 +225,12 @@ static int door_open(struct link *l, int fd, struct door **ret_door)
         d->poll.data = d;
         l->links->handles++;
         error = uv_poll_start(&d->poll, UV_READABLE, on_readable);
-        assert(error == 0); /* it fails for closing handles only */
+        assert(error == 0); /* It fails only for a handle that is closing. */
         *ret_door = d;
         return 0;
 }
 
-/* Whether one of the link's doors is for this node. */
+/* Returns whether the link needs a socket in l->door[node]. */
 static bool has_door(const struct link *l, int node)
 {
         bool is_self = node == l->links->self;
@@ -286,7 +292,7 @@ static void on_retry(uv_timer_t *timer)
         open_missing(timer->data);
 }
 
-/* Life */
+/* --- Creation and destruction --- */
 
 static void peer_init(struct peer *p, const struct ip *ip, const struct udp_place *place)
 {
@@ -301,7 +307,7 @@ static void link_init(struct link *l, struct udp_links *u, int index, const stru
 
         l->links = u;
         l->index = index;
-        l->used = own != NULL; /* else it is another medium's, or we are not on it */
+        l->used = own != NULL; /* No address: the link is not UDP, or this node is not on it. */
         if (!own)
                 return;
         l->place = (struct udp_place){.kind = from->kind,
@@ -378,15 +384,16 @@ static void udp_free(struct medium *m)
         uv_close((uv_handle_t *)&u->retry, on_timer_closed);
 }
 
-/* Sending */
+/* --- Sending --- */
 
-/* 0, or a negative errno that belongs to this packet. */
+/* Sends one packet. Returns 0, or a negative errno that concerns this packet. */
 static int send_to(int fd, const struct peer *p, const uint8_t *bytes, size_t n)
 {
         const struct sockaddr *to = (const struct sockaddr *)&p->to;
 
-        /* The first failure may be an earlier packet's, come back by ICMP; then this one has not been sent.
-         * It stands in the error queue too, where on_readable() finds whose it was. */
+        /* The first failure may be an ICMP error for an earlier packet, in which case this packet was not
+         * sent, so try twice. That error is also in the error queue, where on_readable() attributes it to the
+         * right peer. */
         if (sendto(fd, bytes, n, MSG_NOSIGNAL, to, p->to_size) != -1)
                 return 0;
         if (sendto(fd, bytes, n, MSG_NOSIGNAL, to, p->to_size) != -1)
@@ -394,7 +401,8 @@ static int send_to(int fd, const struct peer *p, const uint8_t *bytes, size_t n)
         return -errno;
 }
 
-/* Where the interface is gone, so is what the socket has joined there: a new one is had when it is back. */
+/* Closes the link's sockets, schedules a retry, and returns `error`. When an interface disappears, so do the
+ * socket's binding and multicast membership, and a new socket is needed when it returns. */
 static int lose(struct link *l, int error)
 {
         link_close(l);
@@ -432,7 +440,7 @@ static int udp_send(struct medium *m, int node, int link, const uint8_t *bytes, 
                 return -EADDRNOTAVAIL;
         }
         if (error == -EAGAIN && p->from_network)
-                return p->error; /* its buffer is full of what waits for a machine that does not answer */
+                return p->error; /* The buffer is full of packets for a machine that does not respond. */
         if (error) {
                 set_peer_error(l, node, error, false);
                 return error;

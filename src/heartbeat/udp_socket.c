@@ -1,3 +1,4 @@
+/* Socket options and binding for the UDP heartbeat links (udp_socket.h). */
 #include "heartbeat/udp_socket.h"
 
 #include <assert.h>
@@ -10,9 +11,10 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-/* Class selector 6, network control (RFC 4594 3.2): routers and switches keep what keeps the network. */
+/* Class selector 6, network control (RFC 4594, section 3.2), which routers and switches drop last. */
 #define TRAFFIC_CLASS 0xc0
-/* The highest band that needs no privilege (socket(7)); after IP_TOS, which sets one of its own. */
+/* The highest priority that needs no privilege (socket(7)). It must be set after IP_TOS, which also changes
+ * the priority. */
 #define SOCKET_PRIORITY 6
 
 static int set_option(int fd, int level, int name, int value)
@@ -28,8 +30,8 @@ static int set_common(int fd, sa_family_t family)
 
         if (!error)
                 error = set_option(fd, SOL_SOCKET, SO_PRIORITY, SOCKET_PRIORITY);
-        /* a heartbeat with a document may be longer than some tunnel's MTU: let it be cut, not lost (IPv6 has
-         * the same value for it) */
+        /* A heartbeat with the replicated state may exceed the MTU of a tunnel, and must then be fragmented
+         * rather than dropped. IPv6 uses the same option value. */
         if (!error)
                 error = set_option(fd, level, v6 ? IPV6_MTU_DISCOVER : IP_MTU_DISCOVER, IP_PMTUDISC_DONT);
         return error;
@@ -45,7 +47,7 @@ static int bind_to(int fd, const struct ip *ip, uint16_t port, unsigned scope)
         return bind(fd, (const struct sockaddr *)&sa, size) == -1 ? -errno : 0;
 }
 
-/* The index of the interface that has the address, or -EADDRNOTAVAIL. */
+/* Returns the index of the interface that has the address, or a negative errno such as -EADDRNOTAVAIL. */
 static int interface_of(const struct ip *ip)
 {
         struct ifaddrs *all;
@@ -70,7 +72,8 @@ static bool needs_interface(const struct ip *ip)
         return ip->family == AF_INET6 && ip_is_link_local(ip);
 }
 
-/* Bound with its interface, a link-local address finds the others' there, too (ipv6(7), sin6_scope_id). */
+/* Binds a unicast socket. A link-local address is bound together with its interface, which then also applies
+ * to the peers' addresses (ipv6(7), sin6_scope_id). */
 static int prepare_unicast(int fd, const struct udp_place *p)
 {
         bool v6 = p->own.family == AF_INET6;
@@ -83,8 +86,8 @@ static int prepare_unicast(int fd, const struct udp_place *p)
         return error ? error : bind_to(fd, &p->own, p->port, (unsigned)index);
 }
 
-/* Bound to the broadcast address, it hears nothing that was meant for us alone. Other clusters may have the
- * same port (SO_REUSEADDR: each socket gets its copy). */
+/* Binds to the broadcast address, so that the socket receives no unicast packets. Other clusters may use the
+ * same port; with SO_REUSEADDR, each socket gets its own copy of a broadcast. */
 static int prepare_broadcast(int fd, const struct udp_place *p)
 {
         int error = set_option(fd, SOL_SOCKET, SO_BROADCAST, 1);
@@ -96,8 +99,9 @@ static int prepare_broadcast(int fd, const struct udp_place *p)
         return error ? error : bind_to(fd, &p->all, p->port, 0);
 }
 
-/* IP_MULTICAST_ALL off: of groups that others on this machine have joined elsewhere, nothing comes here. Our
- * own words do not come back: nobody else on this machine is to hear them. */
+/* Joins the multicast group. IP_MULTICAST_ALL is off, so that the socket receives nothing for groups that
+ * other sockets on this machine have joined. IP_MULTICAST_LOOP is off, because no process on this machine
+ * needs this node's packets. */
 static int prepare_multicast4(int fd, const struct udp_place *p)
 {
         struct ip_mreqn group = {.imr_ifindex = interface_of(&p->own)};
@@ -150,7 +154,8 @@ static int prepare(int fd, const struct udp_place *p)
         return p->own.family == AF_INET6 ? prepare_multicast6(fd, p) : prepare_multicast4(fd, p);
 }
 
-/* `shares`: the place is ours already, by a socket that shares it. */
+/* Opens and binds one socket. `shares` means that an earlier socket of this link is already bound to the
+ * address and port. */
 static int open_one(const struct udp_place *p, bool shares)
 {
         int fd = socket(p->own.family, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
@@ -169,8 +174,8 @@ static int open_one(const struct udp_place *p, bool shares)
         return fd;
 }
 
-/* Shared only while we open them: the first is refused where another program has the place, and once all are
- * there, so is the other program. */
+/* Unicast sockets have SO_REUSEADDR only while they are being opened. The first one thus fails if another
+ * program uses the address and port, and once all are open, another program cannot bind to them. */
 int udp_sockets_open(const struct udp_place *p, int *fds, int n)
 {
         int error = 0, opened = 0;
@@ -190,8 +195,8 @@ int udp_sockets_open(const struct udp_place *p, int *fds, int n)
         return error;
 }
 
-/* The source is said with each packet: of several addresses of the interface the kernel would take the first.
- */
+/* Each packet names its source address, because the kernel would otherwise use the first address of the
+ * interface. */
 int udp_socket_tell_all(int fd, const struct udp_place *p, const uint8_t *bytes, size_t n)
 {
         struct sockaddr_storage to;
@@ -238,7 +243,7 @@ bool udp_address_is_here(const struct ip *ip)
         int fd = socket(ip->family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 
         if (fd == -1)
-                return true; /* not known to be missing */
+                return true; /* The address is not known to be missing. */
         bool here = bind_to(fd, ip, 0, 0) != -EADDRNOTAVAIL;
         close(fd);
         return here;

@@ -1,7 +1,7 @@
-/* udp_socket.h - the sockets of UDP links: to one node, to a multicast group, to all of a network.
+/* Creates the sockets of unicast, multicast and broadcast links for udp.c. See ip(7), ipv6(7) and udp(7).
  *
- * See ip(7), ipv6(7), udp(7). What is sent from any of them comes from our own address on that link, by which
- * the others know us. */
+ * Every packet is sent from this node's own address on the link, by which the other nodes identify the
+ * sender. */
 #pragma once
 
 #include "base/ip.h"
@@ -13,24 +13,28 @@
 struct udp_place {
         enum link_kind kind;
         struct ip own;
-        struct ip all; /* the group or broadcast address; of LINK_UDP unused */
+        struct ip all; /* the multicast group or broadcast address; unused for LINK_UDP */
         uint16_t port;
-        int ttl; /* of multicast */
+        int ttl; /* TTL of multicast packets */
 };
 
-/* Opens `n` sockets that do not block, all bound to the same address and port: 0, or a negative errno and
- * none. Each has a send buffer of its own; what comes in arrives at any one of them. More than one only of
- * LINK_UDP, which are to be had before our address is there (IP_FREEBIND); the others, and link-local ones,
- * need it, for it says which interface: -EADDRNOTAVAIL or -ENODEV. -EADDRINUSE: another program has the place. */
+/* Opens `n` non-blocking sockets that are all bound to the same address and port. Each has its own send
+ * buffer, and an incoming packet can arrive at any of them. `n` must be 1 except for LINK_UDP.
+ *
+ * Returns 0, or a negative errno with no socket open. -EADDRINUSE means that another program uses the address
+ * and port. A unicast socket can be opened before this node has its address (IP_FREEBIND). Multicast,
+ * broadcast and link-local sockets need the address to find the interface, and fail without it with
+ * -EADDRNOTAVAIL or -ENODEV. */
 int udp_sockets_open(const struct udp_place *p, int *fds, int n);
 
-/* To everybody there. 0, or a negative errno that belongs to this packet. */
+/* Sends a packet to the multicast group or broadcast address. Returns 0, or a negative errno that concerns
+ * this packet. */
 int udp_socket_tell_all(int fd, const struct udp_place *p, const uint8_t *bytes, size_t n);
 
-/* Whether it is bound to an interface that our link-local address is no longer on: it comes back on another,
- * even if that has the same name. */
+/* Returns whether the socket is bound to an interface that no longer has this node's link-local address. A
+ * recreated interface is a different one, even if it has the same name. */
 bool udp_socket_is_lost(int fd, const struct ip *own);
 
-/* Whether this machine has the address. A socket bound freely learns it from no errno of its own: kernels say
- * EINVAL or ENETUNREACH for a missing source as for a missing route. */
+/* Returns whether this machine has the address. A socket with IP_FREEBIND cannot tell this from its errors,
+ * because kernels return EINVAL or ENETUNREACH both for a missing source address and for a missing route. */
 bool udp_address_is_here(const struct ip *ip);

@@ -1,3 +1,4 @@
+/* Replay detection for the packets of one sender (window.h). */
 #include "heartbeat/window.h"
 
 #include <assert.h>
@@ -22,7 +23,7 @@ enum window_verdict window_hear(struct window *w, unsigned link, struct incarnat
         if (age < 0)
                 return WINDOW_OLD_INCARNATION;
         if (age > 0)
-                *w = (struct window){.of = of}; /* a new start: numbers begin again */
+                *w = (struct window){.of = of}; /* The sender has restarted, so its numbering starts over. */
         bool is_new = !w->heard || seq > w->seq;
         if (!is_new && w->seq - seq > WINDOW_LAG)
                 return WINDOW_REPLAYED;

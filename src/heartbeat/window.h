@@ -1,11 +1,13 @@
-/* window.h - which packets of one sender are new, which are copies, and which somebody kept.
+/* Replay detection: classifies the packets of one sender as new, duplicate or replayed. These functions have
+ * no side effects, and a zeroed struct window is the initial state.
  *
- * A sender numbers its messages upwards under (boot, core), and sends each on every link. The first copy
- * counts; a further one on another link proves that link. What is no newer than what its own link has
- * brought already is refused, and so is everything of an incarnation that a higher one has replaced.
+ * A sender numbers its messages in increasing order within each incarnation (boot, core), and sends each
+ * message on every link. The first copy is delivered, and a further copy on another link shows that this link
+ * works. A packet is rejected if it is not newer than the last one on its link, or if it belongs to an
+ * incarnation that a later one has replaced.
  *
- * What this cannot see: a recording played to a receiver that has just started and has heard nothing yet.
- * The echo in the message proves that the sender hears us now (message.h). Pure; all zeros is a fresh one. */
+ * The window cannot detect a replay to a receiver that has just started and has received nothing yet. The
+ * echo in the message covers this case (cluster/message.h). */
 #pragma once
 
 #include "cluster/message.h"
@@ -15,29 +17,30 @@
 
 #define WINDOW_LINKS 8
 
-/* How far one link may lag behind the fastest: at 20 ms a second and more. A recording older than that does
- * not even make a dead link look alive. */
+/* How many messages a link may lag behind the fastest link; this is over a second at an interval of 20 ms. An
+ * older replayed packet cannot even make a dead link look alive. */
 #define WINDOW_LAG 64
 
 enum window_verdict {
-        WINDOW_NEW,             /* newer than anything of this sender */
-        WINDOW_COPY,            /* heard before on another link, or overtaken there; new on this one */
-        WINDOW_OLD_INCARNATION, /* of a boot or core that a later one has replaced */
-        WINDOW_REPLAYED,        /* no newer than what this link has brought, or too far behind */
+        WINDOW_NEW,             /* newer than every earlier packet from this sender */
+        WINDOW_COPY,            /* new on this link, but another link has delivered it or a newer one */
+        WINDOW_OLD_INCARNATION, /* from an incarnation that a later one has replaced */
+        WINDOW_REPLAYED,        /* not newer than the last packet on this link, or too far behind */
 };
 
 struct window {
         bool heard;
-        struct incarnation of; /* the newest heard */
-        uint32_t seq;          /* its newest message */
+        struct incarnation of; /* the sender's newest incarnation */
+        uint32_t seq;          /* sequence number of its newest message */
         struct {
-                bool heard; /* under the incarnation `of` */
+                bool heard; /* a packet of the incarnation `of` has arrived on this link */
                 uint32_t seq;
         } link[WINDOW_LINKS];
 };
 
-/* Whether the packet is of the sender's current incarnation, and at most WINDOW_LAG behind its newest message. */
+/* Returns whether the packet belongs to the sender's current incarnation, and is at most WINDOW_LAG behind
+ * its newest message. */
 bool window_is_recent(const struct window *w, struct incarnation of, uint32_t seq);
 
-/* Judges a genuine packet, and remembers it if it is new or a copy. */
+/* Classifies an authenticated packet, and records it if it is new or a copy. */
 enum window_verdict window_hear(struct window *w, unsigned link, struct incarnation of, uint32_t seq);
