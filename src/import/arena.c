@@ -1,3 +1,4 @@
+/* Implements the importer's arena allocator, string builder and hash table. See arena.h. */
 #include "import/arena.h"
 
 #include "base/text.h"
@@ -95,7 +96,7 @@ void arena_free(struct arena *a)
         *a = (struct arena){0};
 }
 
-/* Where the name is, or would be. */
+/* Returns the slot that holds the name, or the free slot where the name belongs. */
 static struct name_slot *find_slot(const struct names *n, const char *name)
 {
         size_t i = text_id(name) & (n->size - 1);

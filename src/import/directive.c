@@ -1,3 +1,5 @@
+/* Builds and searches the directive tree of an imported file, and reports unused directives. See
+ * directive.h. */
 #include "import/directive.h"
 
 #include "config/secret.h"
@@ -5,7 +7,7 @@
 #include <ctype.h>
 #include <string.h>
 
-#define COMMENT_MAX 4096 /* bytes before one thing */
+#define COMMENT_MAX 4096 /* maximum bytes of comment lines before one directive */
 
 struct directive *directive_new(struct import *im, struct directive *in, struct place at, size_t count,
                                 const char **word)
@@ -96,7 +98,8 @@ const char *comment_take(struct growing *waiting)
         return comment;
 }
 
-/* The next one in the order of the file, without recursion; NULL past the end of `root`. */
+/* Returns the next directive in file order, or NULL at the end of `root`. Descends into the block of `d` only
+ * if `into` is set. */
 static struct directive *walk_next(const struct directive *root, struct directive *d, bool into)
 {
         if (into && d->first)
@@ -113,7 +116,7 @@ void directive_use_all(struct directive *d)
                 c->used = true;
 }
 
-/* Words that nobody misses are told together. */
+/* Adds the keyword, once, to the list of unneeded keywords, which are reported in a single remark. */
 static void report_needless(struct import *im, const struct directive *root, struct names *told,
                             struct growing *text, const struct directive *d)
 {
@@ -131,7 +134,7 @@ void directive_report(struct import *im, struct directive *root, const struct re
 
         for (struct directive *d = root->first, *next; d; d = next) {
                 const struct reason *r = reasons;
-                next = walk_next(root, d, d->used); /* what is in an unused block goes with it */
+                next = walk_next(root, d, d->used); /* An unused block is reported as a whole. */
                 if (d->used)
                         continue;
                 while (r->keyword && strcmp(r->keyword, directive_word(d, 0)) != 0)

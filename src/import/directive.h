@@ -1,7 +1,8 @@
-/* directive.h - lines of a foreign file that begin with a keyword, and may hold others in braces.
+/* A syntax tree for other products' configuration files. Each node (directive) is a line that begins with a
+ * keyword, and can contain a block of further directives.
  *
- * Whoever uses one says so (directive_use, directive_text and the like do it); what nobody has used at the
- * end is reported as not carried over: so nothing is dropped in silence. */
+ * Lookup functions such as directive_use() mark a directive as used. At the end, directive_report() reports
+ * the unused directives as not imported, so that nothing is dropped silently. */
 #pragma once
 
 #include "import/import.h"
@@ -9,7 +10,7 @@
 struct directive {
         struct place at;
         size_t count;
-        const char **word; /* the first is the keyword */
+        const char **word; /* word[0] is the keyword */
         const char *comment, *beside;
         bool block, used;
         struct directive *in, *first, *last, *next;
@@ -17,28 +18,31 @@ struct directive {
 
 struct directive *directive_new(struct import *im, struct directive *in, struct place at, size_t count,
                                 const char **word);
-/* The first of this keyword in the block, now used; NULL: there is none. */
+/* Returns the first directive with this keyword in the block `in`, and marks it as used. Returns NULL if
+ * there is none or `in` is NULL. */
 struct directive *directive_use(struct directive *in, const char *keyword);
-/* The same after `d`. */
+/* Like directive_use(), but searches the directives that follow `d` in its block. */
 struct directive *directive_next(struct directive *d, const char *keyword);
-/* All words behind the keyword, parted by blanks; "" without any. */
+/* Returns the words after the keyword, separated by spaces, or "" if there are none. */
 const char *directive_text(struct import *im, const struct directive *d);
-/* The word of that number, or "". */
+/* Returns word number `i`, or "" if there is no such word. */
 const char *directive_word(const struct directive *d, size_t i);
-/* Whether the keyword is there and does not say no; it counts as used. */
+/* Returns whether the keyword is present and its value is not "no", "off" or "false". Marks the directive as
+ * used. */
 bool directive_flag(struct directive *in, const char *keyword);
-/* It and all in it. */
+/* Marks the directive and everything in its block as used. */
 void directive_use_all(struct directive *d);
 
-/* Comment lines that wait for what they stand before; `text` is without its sign, and may go on behind its line. */
+/* Adds a comment line to those that will be attached to the next directive. `text` excludes the comment
+ * character, and is read up to the first newline. A line that might contain a secret is dropped. */
 void comment_keep(struct growing *waiting, const char *text);
-/* They belong to what comes now, or to nothing; NULL: there are none. */
+/* Returns the collected comment lines, or NULL if there are none, and clears the collection. */
 const char *comment_take(struct growing *waiting);
 
-/* Why something is not carried over, by keyword; NULL ends them. */
+/* The reason why a keyword is not imported. An array of reasons ends with a NULL keyword. */
 struct reason {
         const char *keyword;
-        const char *why; /* NULL: it has no meaning for haven, and nobody misses it */
+        const char *why; /* NULL if the keyword is not needed with haven */
 };
-/* Remarks on what nobody has used in `root`, which itself is left out. */
+/* Adds a remark to the report for each unused directive below `root`. */
 void directive_report(struct import *im, struct directive *root, const struct reason *reasons);

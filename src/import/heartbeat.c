@@ -1,3 +1,5 @@
+/* Imports Heartbeat's ha.cf: timing, nodes, ping targets, the watchdog and fencing. heartbeat_links.c imports
+ * the links, and heartbeat_groups.c imports haresources. */
 #include "import/heartbeat.h"
 
 #include "base/text.h"
@@ -61,7 +63,8 @@ static struct directive *read_conf(struct import *im, const char *path)
         return root;
 }
 
-/* A number without a unit is seconds. */
+/* Returns the directive's time value in microseconds, or `fallback` if it is missing or invalid. A number
+ * without a unit means seconds. */
 static int64_t time_of(const struct directive *d, int64_t fallback)
 {
         const char *text = d ? directive_word(d, 1) : "";
@@ -160,7 +163,8 @@ static void collect_nodes(struct hb *h)
                        "equivalent of autojoin");
 }
 
-/* Hosts that are asked whether the network is well, by whoever can reach them. */
+/* Imports the ping targets, with which a node tests its network connectivity. They become a ping arbiter if
+ * the number of nodes is even, and node health checks if ipfail is used. */
 static void draft_ping(struct hb *h)
 {
         static const char *const words[] = {"ping", "ping6", "ping_group"};
@@ -238,7 +242,8 @@ static void draft_others(struct hb *h)
         }
 }
 
-/* What prevented split brain under heartbeat. The parameters of a STONITH plug-in are not printed: they include its password. */
+/* Reports the settings that prevented split brain under Heartbeat. The parameters of a STONITH plug-in are
+ * not printed, because they include its password. */
 static void report_protection(struct hb *h)
 {
         for (struct directive *d = h->conf->first; d; d = d->next) {

@@ -1,7 +1,8 @@
-/* heartbeat.h - ha.cf and haresources of heartbeat to one haven.conf. */
+/* Converts Heartbeat's ha.cf and haresources to one haven.conf (`haven import heartbeat`). */
 #pragma once
 
 #include "import/import.h"
 
-/* `word`: the directory where they are; without one /etc/ha.d. */
+/* Runs the import. The optional argument in `word` is the directory that contains the files; the default is
+ * /etc/ha.d. */
 void import_heartbeat(struct import *im, int count, char *const *word);

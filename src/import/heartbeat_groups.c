@@ -1,3 +1,5 @@
+/* Imports Heartbeat's haresources. Each line becomes a group with its addresses, services, scripts and file
+ * systems. Called from heartbeat.c. */
 #include "import/heartbeat_inside.h"
 
 #include "base/text.h"
@@ -9,12 +11,12 @@
 #include <string.h>
 #include <unistd.h>
 
-/* heartbeat's scripts that only call an agent, with the names of its parameters in the order of their
- * arguments. */
+/* Heartbeat's resource scripts that only call an OCF agent. `parameter` lists the agent's parameters in the
+ * order of the script's arguments. */
 static const struct wrapper {
         const char *name;
         const char *parameter[4];
-        bool data; /* must not be there twice */
+        bool data; /* the resource holds data, and must never run on two nodes at once */
 } wrappers[] = {
         {"Filesystem", {"device", "directory", "fstype", "options"}, true},
         {"LVM", {"volgrpname"}, true},
@@ -34,10 +36,10 @@ struct line {
         struct directive *d;
         struct item *group;
         bool data;
-        bool disk; /* a file system of a shared disk is in it */
+        bool disk; /* the group contains a file system on a shared disk */
 };
 
-/* Whether a word of haresources is an address by itself. */
+/* Returns whether a word of haresources is a bare IP address. */
 static bool is_address(const char *word)
 {
         int dots = 0;
@@ -47,7 +49,7 @@ static bool is_address(const char *word)
         return isdigit((unsigned char)word[0]) && dots >= 3;
 }
 
-/* IP[/BITS[/IF[:LABEL]][/BROADCAST]] */
+/* Imports an address of the form IP[/BITS[/IF[:LABEL]][/BROADCAST]]. */
 static void draft_address(struct line *l, const char *text)
 {
         struct import *im = l->h->im;
@@ -88,7 +90,8 @@ static void draft_address(struct line *l, const char *text)
                        "replace PREFIX with the prefix length of the network of %.60s, such as 24", address);
 }
 
-/* Where ldirectord finds it: haven wants the whole path. */
+/* Imports an ldirectord resource as a director. haven requires an absolute path, so the file name is resolved
+ * as ldirectord resolves it. */
 static void draft_ldirectord(struct line *l, const char *name)
 {
         struct import *im = l->h->im;
@@ -146,7 +149,8 @@ static void draft_agent(struct line *l, const struct wrapper *w, char *const *pa
                w->name);
 }
 
-/* As udev writes it in the names of its links: the label of old disks is the directory, "/data". */
+/* Escapes a label as udev does in the names of its symbolic links. This is needed because old disks often
+ * have their mount point, such as "/data", as their label. */
 static char *link_name(struct import *im, const char *text)
 {
         char *name = arena_new(&im->arena, 4 * strlen(text) + 1), *to = name;
@@ -161,7 +165,8 @@ static char *link_name(struct import *im, const char *text)
         return name;
 }
 
-/* The path of a disk, which may be named as mount(8) takes it. NULL: it is none, such as a network's. */
+/* Returns the device path of a disk that is specified in any of the forms that mount(8) accepts. Returns NULL
+ * if the text names no disk, as with a network file system. */
 static const char *disk_path(struct import *im, const char *text)
 {
         static const struct {
@@ -175,10 +180,11 @@ static const char *disk_path(struct import *im, const char *text)
                         return arena_format(&im->arena, "/dev/disk/by-%s/%s", tags[i].kind,
                                             link_name(im, text + n));
         }
-        return text[0] == '/' && text[1] != '/' ? text : NULL; /* //SERVER/SHARE is Samba's */
+        return text[0] == '/' && text[1] != '/' ? text : NULL; /* //SERVER/SHARE is a CIFS share. */
 }
 
-/* What is no disk that is written stays the agent's: a network's, a directory, a file, one that is only read. */
+/* Returns whether the Filesystem resource mounts a writable disk. Network file systems, bind mounts, loop
+ * mounts, read-only mounts and DRBD devices are left to the OCF agent. */
 static bool is_disk(const char *device, char *const *part, int parts)
 {
         static const char *const others[] = {"ro", "loop", "bind", "rbind"};
@@ -193,7 +199,8 @@ static bool is_disk(const char *device, char *const *part, int parts)
         return strncmp(device, "/dev/drbd", 9) != 0 && ocf_owns_data(&r);
 }
 
-/* Filesystem::DEVICE::DIRECTORY[::TYPE[::OPTIONS]], of a shared disk. DRBD's, which guards itself, stays the agent's, too. */
+/* Imports Filesystem::DEVICE::DIRECTORY[::TYPE[::OPTIONS]] as a `filesystem` if it is on a shared disk.
+ * Returns false otherwise, and also for DRBD, which has its own protection against concurrent mounts. */
 static bool draft_filesystem(struct line *l, char *const *part, int parts)
 {
         static const char *const needless[] = {"nofail", "noauto", "auto", "defaults", "rw"};
@@ -238,7 +245,7 @@ static void draft_resource(struct line *l, const char *word)
                 draft_address(l, word);
                 return;
         }
-        if (strncmp(word, "IPv6addr::", 10) == 0) { /* whose argument is full of colons */
+        if (strncmp(word, "IPv6addr::", 10) == 0) { /* The argument itself contains colons. */
                 draft_address(l, word + 10);
                 return;
         }
@@ -249,7 +256,7 @@ static void draft_resource(struct line *l, const char *word)
         if (parts > 1 && !*part[parts - 1])
                 parts--;
         if (strcmp(copy, "ldirectord") == 0) {
-                return; /* it stands before the addresses already */
+                return; /* draft_group() has already put the director before the addresses. */
         }
         if (strcmp(copy, "IPaddr") == 0 || strcmp(copy, "IPaddr2") == 0) {
                 draft_address(l, parts > 1 ? word + strlen(copy) + 2 : "");
@@ -275,7 +282,7 @@ static void draft_resource(struct line *l, const char *word)
                        "distributions, change the name to httpd");
 }
 
-/* After what it does, or else its address. */
+/* Returns a name for the group: that of its first service, or else its address. */
 static const char *group_name(const struct directive *d)
 {
         for (size_t w = 1; w < d->count; w++)
@@ -324,7 +331,7 @@ static void draft_group(struct hb *h, struct directive *d)
                         draft_ldirectord(&l, strlen(d->word[w]) > 12 ? d->word[w] + 12 : "ldirectord.cf");
         for (size_t w = 1; w < d->count; w++)
                 draft_resource(&l, d->word[w]);
-        if (l.disk) /* it is exclusive by itself, and must never be twice */
+        if (l.disk) /* A `filesystem` is exclusive by default, and must never be mounted twice. */
                 remark(h->im, REMARK_WRITE, d->at, l.group,
                        "group %s mounts a shared disk, which two nodes must never mount at once, even during "
                        "a network partition; run 'haven check', and add a witness or fence devices if it "
@@ -344,7 +351,7 @@ static void draft_group(struct hb *h, struct directive *d)
         }
 }
 
-/* Comments are cut off each line before lines that end in a backslash are joined, as heartbeat does it. */
+/* As in Heartbeat, comments are removed from each line before lines that end in a backslash are joined. */
 void hb_groups(struct hb *h, const char *path)
 {
         struct directive *root = directive_new(h->im, NULL, (struct place){path, 0}, 0, NULL);

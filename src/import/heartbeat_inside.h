@@ -1,4 +1,4 @@
-/* heartbeat_inside.h - what the parts of the heartbeat import share, and no one else. */
+/* Declarations shared by the files of the Heartbeat importer. Private to that importer. */
 #pragma once
 
 #include "config/config.h"
@@ -6,20 +6,24 @@
 
 struct hb {
         struct import *im;
-        const char *directory; /* where its files lie, and its scripts */
+        const char *directory; /* directory of Heartbeat's configuration files and scripts */
         struct directive *conf;
         int node_count;
         const char *node[NODES_MAX];
         struct place node_at[NODES_MAX];
         struct item *node_item[NODES_MAX];
-        bool protected;       /* heartbeat used fencing or a quorum server */
-        const char *failback; /* of all groups */
+        bool protected;       /* Heartbeat used fencing or a quorum server */
+        const char *failback; /* failback setting for all groups */
 };
 
-/* Keeps a line that is nothing but a comment for what it stands before. False: it is more. An empty line parts the two, and so does a
- * sign alone: that is how the packaged files, which explain every word, begin what they have in effect. */
+/* Handles a line that is blank or contains only a comment, and returns false for any other line. The comment
+ * is saved for the next directive. A blank line discards the saved comments, and so does a comment line
+ * without text. The packaged sample files, which explain every keyword, put such a line between the
+ * explanation and the active setting. */
 bool hb_comment(struct growing *waiting, const char *line);
-/* A line's words, what follows '#' cut off. NULL: the line has none. */
+/* Splits a line into words, ignoring anything after '#', and appends it to `in`. Returns NULL if the line has
+ * no words. */
 struct directive *hb_line(struct import *im, struct directive *in, char *line, struct place at);
-void hb_links(struct hb *h); /* nodes with their addresses */
+void hb_links(struct hb *h); /* adds the node sections with their addresses */
+/* Adds a group for each line of the haresources file at `path`. */
 void hb_groups(struct hb *h, const char *path);

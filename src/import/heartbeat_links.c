@@ -1,16 +1,18 @@
+/* Imports the heartbeat links of ha.cf (ucast, bcast, mcast and serial) as node sections with their
+ * addresses. Called from heartbeat.c. */
 #include "import/heartbeat_inside.h"
 
 #include "base/text.h"
 
 #include <string.h>
 
-/* One interface over which the nodes hear each other. */
+/* A network interface that carries heartbeats. */
 struct medium {
         const char *device;
         struct place at;
-        const char *peer[NODES_MAX]; /* addresses that ucast names there, those of this machine left out */
+        const char *peer[NODES_MAX]; /* ucast peers on this interface, excluding this machine */
         int peer_count;
-        const char *address[NODES_MAX]; /* by node; NULL: not known */
+        const char *address[NODES_MAX]; /* indexed by node; NULL if unknown */
 };
 
 struct media {
@@ -78,7 +80,8 @@ static const char *own_address(const struct import *im, const char *device)
         return NULL;
 }
 
-/* Of two nodes, one is this machine, and the other one is whom it speaks to. */
+/* Determines the nodes' addresses on one link. If this machine is one of two nodes, its ucast peer is the
+ * other node. For the first link, /etc/hosts supplies any remaining addresses. */
 static void find_addresses(struct hb *h, struct medium *m, bool is_first)
 {
         char text[IP_TEXT];

@@ -1,3 +1,5 @@
+/* Builds the draft of the new configuration file, and provides the helpers for names, quoting and commands
+ * that all importers use. See import.h. */
 #include "import/import.h"
 
 #include "base/text.h"
@@ -247,7 +249,8 @@ void import_argument(struct import *im, struct growing *command, const char *wor
 
         for (const char *c = word; *c; c++)
                 plain = plain &&
-                        isascii(*c); /* haven refuses some characters outside of quotes as misleading */
+                        /* Outside quotes, haven rejects some non-ASCII characters as misleading. */
+                        isascii(*c);
         grow_text(command, "%s%s", command->text ? " " : "", plain ? word : shell_quote(im, word));
 }
 
@@ -260,7 +263,7 @@ void import_report_placeholders(struct import *im, const char *text, struct plac
                        "these characters");
 }
 
-/* Whether a shell would do something with it that haven's own splitting does not. */
+/* Returns whether a shell would interpret the text differently from haven's own word splitting. */
 static bool wants_shell(const char *text)
 {
         char quote = 0;
@@ -281,7 +284,7 @@ const char *import_command(struct import *im, const char *text)
         text += strspn(text, " \t");
         if (text[0] == '/' && !wants_shell(text))
                 return text;
-        /* what only bash knows was written by somebody whose shell is bash */
+        /* Use bash if the command has syntax that only bash supports. */
         const char *shell = strstr(text, "/dev/tcp/") || strstr(text, "[[") ? "bash" : "sh";
         return arena_format(&im->arena, "/bin/%s -c %s", shell, shell_quote(im, text));
 }

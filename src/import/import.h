@@ -1,9 +1,14 @@
-/* import.h - from the files of other programs to a haven.conf.
+/* The common part of `haven import`, which converts the configuration files of other products to a
+ * haven.conf. It runs in the command-line tool.
  *
- * A reader (keepalived.h and so on) takes a foreign file apart, drafts the new file as items, and remarks on
- * all that becomes something else, or nothing. import_finish() writes the file, has the configuration's own
- * reader judge it, and prints the remarks, each with its place. Nothing is run and nobody is asked over the
- * network. */
+ * An importer (keepalived.h and others) parses the original files and builds a draft of the new file as a
+ * tree of items. It adds a remark for everything that is translated differently or not at all.
+ * import_finish() writes the file, validates it with haven's configuration parser, and prints the remarks
+ * with their locations. An import makes no network requests, and runs none of the programs that the files
+ * name.
+ *
+ * All strings and items that these functions return are allocated in `im->arena`, and remain valid until
+ * import_free(). */
 #pragma once
 
 #include "base/ip.h"
@@ -12,37 +17,37 @@
 #include <stdbool.h>
 #include <stdio.h>
 
-/* Where something stands in a foreign file. */
+/* A location in an imported file. */
 struct place {
         const char *file;
-        int line; /* 0: the file as a whole */
+        int line; /* 0 means the whole file */
 };
 
 /* A section, a setting or a comment of the new file. */
 struct item {
-        const char *word;    /* NULL: a comment by itself */
-        const char *title;   /* of a section; NULL: it has none */
-        const char *comment; /* lines before it, without their signs; NULL: none */
-        const char *beside;  /* a comment on its own line; NULL: none */
+        const char *word;    /* keyword; NULL for a standalone comment */
+        const char *title;   /* section title, or NULL */
+        const char *comment; /* comment lines before the item, without '#', or NULL */
+        const char *beside;  /* comment on the same line as the item, or NULL */
         bool section, list;
         struct item_value {
                 const char *text;
                 struct item_value *next;
-        } * value, **value_end;           /* of a setting */
-        struct item *first, *last, *next; /* of a section */
-        const void *origin;               /* the input that a section was made from; NULL: not recorded */
-        int line;                         /* in the new file, once that is written */
+        } * value, **value_end;           /* the values of a setting */
+        struct item *first, *last, *next; /* a section's children, and the item's next sibling */
+        const void *origin;               /* the input that a section was made from; NULL if not recorded */
+        int line;                         /* line number in the new file, set when the file is written */
 };
 
 enum remark_kind {
-        REMARK_WRITE,  /* the new file lacks it: somebody has to write it there */
-        REMARK_UNSAFE, /* the new file is less safe than the original: the import fails */
-        REMARK_OTHER,  /* carried over as something else */
-        REMARK_LEFT,   /* not carried over */
+        REMARK_WRITE,  /* the operator must add or correct something in the new file */
+        REMARK_UNSAFE, /* the new file is less safe than the original; the import is incomplete */
+        REMARK_OTHER,  /* imported with a different form or behavior */
+        REMARK_LEFT,   /* not imported */
 };
 #define REMARK_KINDS (REMARK_LEFT + 1)
 
-/* What this machine knows of the network, for what the files leave out. */
+/* This machine's network configuration, which fills in what the imported files omit. */
 struct machine {
         char host[256];
         struct machine_address {
@@ -51,90 +56,99 @@ struct machine {
                 uint8_t bits;
                 struct machine_address *next;
         } * address;
-        struct names hosts; /* name to struct ip, of /etc/hosts, loopback left out */
+        struct names hosts; /* maps names in /etc/hosts to struct ip; excludes loopback */
 };
 
 struct import {
         struct arena arena;
         struct item root;
         struct machine machine;
-        struct names titles; /* "WORD TITLE": the sections that are there */
-        struct names said;   /* remarks by their text */
+        struct names titles; /* section names in use, with the key "WORD TITLE" */
+        struct names said;   /* remarks, indexed by their text */
         struct remark *remark, **remark_end;
-        bool failed;  /* a file could not be read: there is no new one */
+        bool failed;  /* an input was rejected, so no new file is written */
         bool to_file; /* the import creates the new file itself, and can therefore restrict its mode */
-        bool secret;  /* the new file holds a password, for which haven has no file */
+        bool secret;  /* the new file contains a password that cannot go in a separate file */
 };
 
 void import_init(struct import *im);
-/* Reads this machine's interfaces and `hosts`, /etc/hosts. */
+/* Reads this machine's host name and interfaces, and the file `hosts`, which is normally /etc/hosts. */
 void import_ask_machine(struct import *im, const char *hosts);
 void import_free(struct import *im);
 
-/* A section at the end of `in` (NULL: of the file). A title that is there already, or is no name where one is
- * wanted, is the caller's matter: import_name(). */
+/* Appends a section to `in`, or to the top level if `in` is NULL. The caller must ensure that the title is
+ * valid and unique, usually with import_name(). */
 struct item *item_section(struct import *im, struct item *in, const char *word, const char *title);
-/* A setting of one value; it takes the place of one of that word. */
+/* Sets a setting with a single value, replacing any previous value. */
 struct item *item_set(struct import *im, struct item *in, const char *word, const char *format, ...)
         __attribute__((format(printf, 4, 5)));
-/* One value more for a list. */
+/* Appends a value to a list setting, and creates the setting if necessary. */
 struct item *item_add(struct import *im, struct item *in, const char *word, const char *value);
-/* Moves all that is in `from` to the end of `in`. */
+/* Moves all items of `from` to the end of `in`. */
 void item_adopt(struct item *in, struct item *from);
-/* The same, behind `after`, which is in `in`; NULL: before all. */
+/* Moves all items of `from` into `in`, after the item `after`, or to the beginning if `after` is NULL. */
 void item_insert(struct item *in, struct item *after, struct item *from);
-/* All that is said in `in`, as text: sections that say the same have the same. */
+/* Appends a signature of the contents of `in`. Sections with the same settings have the same signature. */
 void item_sign(struct growing *to, const struct item *in);
-/* A list without a value. */
+/* Adds a setting whose value is an empty list. */
 struct item *item_empty(struct import *im, struct item *in, const char *word);
 struct item *item_find(const struct item *in, const char *word);
-/* Whether the setting `word` of the section has `value`, alone or in its list. */
+/* Returns whether the setting `word` of the section has `value`, alone or in its list. */
 bool item_has(const struct item *in, const char *word, const char *value);
-/* A node name that matches the host of that name; reports it if there is none. */
+/* Returns a unique node name for the host. Adds a remark if the result no longer matches the host name. */
 const char *import_node_name(struct import *im, const char *host, struct place at);
-/* A name as haven takes it, made of `text`, that no other section of that word has. */
+/* Derives a valid haven name from `text`. The name is unique among those that were requested with the same
+ * `word`. */
 const char *import_name(struct import *im, const char *word, const char *text);
 
-/* The same remark on several places is made once. `about`: what it is about in the new file, or NULL. */
+/* Adds a remark to the report. Identical remarks about several locations are merged. `about` is the affected
+ * item of the new file, or NULL. */
 void remark(struct import *im, enum remark_kind kind, struct place at, const struct item *about,
             const char *format, ...) __attribute__((format(printf, 5, 6)));
-/* The file cannot be taken at all. */
+/* Reports an input that cannot be imported at all, and marks the import as failed. */
 void refuse(struct import *im, struct place at, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
 
-/* A foreign file as text: UTF-8 (what is Latin-1 is made so), lines that end in LF alone, no byte-order mark.
- * NULL: it was refused. "-" is standard input. */
+/* Reads an input file; "-" means standard input. The text is normalized to UTF-8 (converted from Latin-1 if
+ * necessary), with LF line endings and no byte-order mark. Returns NULL if the file was rejected. */
 char *import_read(struct import *im, const char *path);
-/* The same of what comes out of a descriptor. */
+/* Like import_read(), but reads from a descriptor. `name` is used in messages. */
 char *import_take(struct import *im, int fd, const char *name);
 
-/* machine.c: NULL where nothing is known. */
+/* Returns the address of the host `name` according to /etc/hosts or this machine's interfaces, or NULL if it
+ * is unknown. */
 const struct ip *machine_find(const struct import *im, const char *name);
-/* The length of a prefix, where a mask stands in its place: "24" for 255.255.255.0. */
+/* Converts a netmask to a prefix length, such as "24" for 255.255.255.0. Any other text is returned
+ * unchanged. */
 const char *import_prefix(struct import *im, const char *text);
+/* Returns this machine's address whose network contains `ip`, or NULL. */
 const struct machine_address *machine_network(const struct import *im, const struct ip *ip);
 
-/* Of "eth0:web" what stands behind the interface's name; "" where nothing does. */
+/* Returns the label in an interface alias, such as "web" in "eth0:web", or "" if there is none. */
 const char *import_label(const char *text);
-/* `text` with a server's address and port as a pool's checks have them, %h and %p, so that one is for all. */
+/* Replaces a server's address and port in `text` with %h and %p, so that one check can serve all servers of a
+ * pool. */
 const char *import_for_any_server(struct import *im, const char *text, const char *address, const char *port);
-/* A shell's word for `text`. */
+/* Quotes `text` as a single shell word. */
 const char *shell_quote(struct import *im, const char *text);
 #define SHELL_SPECIAL "|&;<>()$`*?[]{}~#"
 /* Appends `word` to a command line, quoted so that both haven and a shell pass it to the program unchanged. */
 void import_argument(struct import *im, struct growing *command, const char *word);
-/* Reports %h and %p in the text of a check of a pool or watch, where haven replaces them and cannot be kept from it. */
+/* Adds a remark if the text of a pool's or watch's check contains %h or %p. haven always replaces them there,
+ * and has no way to escape them. */
 void import_report_placeholders(struct import *im, const char *text, struct place at);
-/* A command line of a program that has a shell run it, or splits it by itself, as haven takes it. */
+/* Converts a command line to one that haven can run. The line is wrapped in a shell call if it uses shell
+ * syntax or does not begin with an absolute path. */
 const char *import_command(struct import *im, const char *text);
-/* A node section with its address: `known`, or what this machine knows; else there is a place to write it. */
+/* Adds a node section. Its address is `known` if that is valid, or else comes from machine_find(). If there
+ * is none, adds a placeholder and a remark. */
 struct item *import_node(struct import *im, const char *name, const char *known, struct place at);
 
 enum import_result {
         IMPORT_GOOD,
         IMPORT_INCOMPLETE, /* something must be added, or the result is less safe than the original */
-        IMPORT_FAILED,     /* a file could not be read: nothing is written */
+        IMPORT_FAILED,     /* an input was rejected; nothing is written */
 };
 
-/* Writes the new file, called `name` in what is said, to `to`, and the remarks to `report`. */
+/* Writes the new file to `to`, and the remarks to `report`. `name` is the new file's name in messages. */
 enum import_result import_finish(struct import *im, const char *name, FILE *to, FILE *report);

@@ -1,3 +1,5 @@
+/* The main file of the keepalived importer. It reads each node's file, imports the timing, nodes and mail
+ * settings, and calls the other keepalived_ files for the rest. */
 #include "import/keepalived.h"
 
 #include "base/text.h"
@@ -46,7 +48,7 @@ struct directive *ka_setting(const struct ka *k, int node, struct directive *in,
         return d ? d : global;
 }
 
-/* NAME=FILE; a FILE alone is this machine's. */
+/* Reads the file of one node from an argument NAME=FILE. A FILE without a name belongs to this machine. */
 static void read_node(struct ka *k, const char *word)
 {
         struct import *im = k->im;
@@ -82,7 +84,8 @@ static void read_node(struct ka *k, const char *word)
         k->node_count++;
 }
 
-/* Who else may have said where a node is: its own source address, or its only peer. */
+/* Returns the node's address according to the VRRP instances, or NULL. The address is the node's own source
+ * address or, with two nodes, the other node's only unicast peer. */
 static const char *node_address(struct ka *k, int node)
 {
         const char *from = NULL;
@@ -115,7 +118,8 @@ static void draft_nodes(struct ka *k)
                        "keepalived.conf of every node, as in web1=FILE web2=FILE");
 }
 
-/* After how much silence the next best node takes over: RFC 5798, 6.1. */
+/* Returns how long the next-best node waits without advertisements before it takes over, in microseconds
+ * (Master_Down_Interval in RFC 5798, 6.1). */
 static int64_t silence(struct ka *k, const struct ka_instance *i, int64_t advert)
 {
         const struct ka_group *g = i->group;
@@ -129,7 +133,7 @@ static int64_t silence(struct ka *k, const struct ka_instance *i, int64_t advert
         return (adverts < 3 ? 3 : adverts) * advert + skew;
 }
 
-/* Reports the instances that keepalived ran at another interval than haven's `heartbeat`. */
+/* Reports the instances whose advertisement interval in keepalived differs from haven's `heartbeat`. */
 static void report_intervals(struct ka *k, int64_t heartbeat)
 {
         for (const struct ka_instance *i = k->instance; i; i = i->next)
@@ -188,7 +192,8 @@ static bool is_sample(const char *address)
         return strcmp(address, "acassen") == 0 || (n > 13 && strcmp(address + n - 13, "@firewall.loc") == 0);
 }
 
-/* Whether any part of the block sends mail. A real server does so by default. */
+/* Returns whether any part of the block sends mail. If `servers_do` is set, a real server does so by
+ * default. */
 static bool sends_mail(const struct directive *in, bool servers_do)
 {
         for (const struct directive *d = in->first; d; d = d->next)
@@ -200,7 +205,7 @@ static bool sends_mail(const struct directive *in, bool servers_do)
         return false;
 }
 
-/* The recipients of a node's mail; NULL if keepalived sends none. */
+/* Returns the recipients of a node's mail, or NULL if keepalived sends none. */
 static struct directive *recipients(struct ka *k, const struct ka_node *n)
 {
         struct directive *to = directive_use(n->global, "notification_email");
@@ -284,7 +289,7 @@ static const struct reason reasons[] = {
         {"strict_mode", NULL},
         {"vrrp_garp_interval", NULL},
         {"vrrp_gna_interval", NULL},
-        {"vrrp_garp_master_refresh", NULL}, /* without a virtual IP */
+        {"vrrp_garp_master_refresh", NULL}, /* unused only without a virtual IP */
         {"vrrp_garp_master_refresh_repeat", NULL},
         {"garp_master_refresh", NULL},
         {"garp_master_delay", NULL},

@@ -1,7 +1,7 @@
-/* keepalived.h - keepalived.conf of each node to one haven.conf. */
+/* Converts the keepalived.conf files of all nodes to one haven.conf (`haven import keepalived`). */
 #pragma once
 
 #include "import/import.h"
 
-/* `word`: NAME=FILE for each node, or one FILE for this machine. */
+/* Runs the import. `word` has one argument NAME=FILE for each node, or a single FILE for this machine. */
 void import_keepalived(struct import *im, int count, char *const *word);

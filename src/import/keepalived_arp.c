@@ -1,4 +1,4 @@
-/* Translates how an instance presents its virtual IPs on the link: periodic gratuitous ARP. */
+/* Imports the periodic gratuitous ARP settings of a keepalived VRRP instance. */
 #include "import/keepalived_inside.h"
 
 #include "base/text.h"

@@ -1,4 +1,5 @@
-/* keepalived executes a script directly, so characters that are special to a shell are ordinary arguments. */
+/* Imports keepalived's script commands and the accounts under which they run. keepalived executes a script
+ * directly, so characters that are special to a shell are ordinary arguments. */
 #include "import/keepalived_inside.h"
 
 #include "base/text.h"
@@ -7,7 +8,7 @@
 #include <pwd.h>
 #include <string.h>
 
-/* The next word without its quotes; NULL at the end. */
+/* Returns the next word without its quotes, or NULL at the end. */
 static const char *next_word(struct import *im, const char **at)
 {
         const char *c = *at + strspn(*at, " \t\n");
@@ -27,7 +28,7 @@ static const char *next_word(struct import *im, const char **at)
         return word.text ? word.text : "";
 }
 
-/* Whether the word can only be the beginning of a shell command. */
+/* Returns whether the word can only be the beginning of a shell command. */
 static bool is_shell_syntax(const char *word)
 {
         return word[0] != '/' && (strpbrk(word, SHELL_SPECIAL "=") ||
@@ -60,7 +61,8 @@ const char *ka_command(struct ka *k, const char *text, struct place at)
         return command.text;
 }
 
-/* Does not mark the line as used, so that the report mentions it. */
+/* Returns whether enable_script_security is set. Does not mark the line as used, so that the report mentions
+ * it. */
 static bool has_script_security(const struct ka *k, int node)
 {
         const struct directive *d = k->node[node].global ? k->node[node].global->first : NULL;
@@ -78,7 +80,7 @@ struct ka_account ka_account(struct ka *k, int node, const struct directive *d, 
                 return (struct ka_account){d->word[word], directive_word(d, word + 1), true};
         if (global && global->count > 1)
                 return (struct ka_account){global->word[1], directive_word(global, 2), true};
-        if (has_script_security(k, node)) /* keepalived then refuses to fall back to root */
+        if (has_script_security(k, node)) /* keepalived then refuses to fall back to root. */
                 return (struct ka_account){"keepalived_script", "", false};
         return (struct ka_account){getpwnam("keepalived_script") ? "keepalived_script" : "root", "", false};
 }

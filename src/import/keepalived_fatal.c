@@ -1,4 +1,5 @@
-/* Reports the errors that keep keepalived 2.2 from starting. A file with such an error is not the one that is in effect. */
+/* Reports the errors that keep keepalived 2.2 from starting. A file with such an error cannot be the
+ * configuration that is actually in use. */
 #include "import/keepalived_inside.h"
 
 #include "base/text.h"
@@ -10,7 +11,7 @@
 #define CHECKERS "TCP_CHECK,HTTP_GET,SSL_GET,SMTP_CHECK,DNS_CHECK,UDP_CHECK"
 
 static const struct {
-        const char *blocks; /* NULL: the top level */
+        const char *blocks; /* NULL means the top level */
         const char *keywords;
 } required[] = {
         {NULL, "vrrp_script,vrrp_track_process,virtual_server,virtual_server_group"},
@@ -63,7 +64,7 @@ bool ka_report_missing_parameter(struct import *im, const struct directive *d)
         return true;
 }
 
-/* Unlike directive_use(), leaves the line to the final report. */
+/* Like directive_use(), but does not mark the line as used, so that it still appears in the final report. */
 static const struct directive *find(const struct directive *in, const char *keyword)
 {
         const struct directive *d = in ? in->first : NULL;
@@ -87,7 +88,7 @@ static const char *value_of(const struct directive *in, const char *keyword)
         return d ? directive_word(d, 1) : "";
 }
 
-/* Two multicast instances of one node cannot have the same key. */
+/* Returns a key that must be unique among the multicast instances of one node. */
 static const char *multicast_key(struct import *im, const struct directive *instance)
 {
         const struct directive *address = first_entry(instance, "virtual_ipaddress");
@@ -97,7 +98,7 @@ static const char *multicast_key(struct import *im, const struct directive *inst
                             address && strchr(directive_word(address, 0), ':'));
 }
 
-/* NULL: the instance has no fatal error. */
+/* Returns a description of the instance's fatal error, or NULL if it has none. */
 static const char *find_error(struct ka *k, const struct ka_instance *i, int node, struct names *keys)
 {
         const struct directive *in = i->of[node], *version = find(in, "version");
@@ -126,7 +127,7 @@ void ka_report_invalid_instances(struct ka *k)
 {
         for (int n = 0; n < k->node_count; n++) {
                 struct names keys = {.arena = &k->im->arena};
-                const char *error = NULL; /* like keepalived, stop at the first one */
+                const char *error = NULL; /* Like keepalived, stop at the first error. */
                 for (const struct ka_instance *i = k->instance; i && !error; i = i->next) {
                         error = i->of[n] ? find_error(k, i, n, &keys) : NULL;
                         if (error)

@@ -1,5 +1,5 @@
-/* Removes from a parsed file what keepalived 2 itself ignores, and joins what it joins, so that the rest of the import finds
- * each setting once. */
+/* Normalizes a parsed keepalived.conf as keepalived 2 does: removes the lines that keepalived ignores, and
+ * merges repeated blocks. The rest of the importer then finds each setting only once. */
 #include "import/keepalived_inside.h"
 
 #include "base/text.h"
@@ -57,7 +57,7 @@ static void join(struct directive *to, struct directive *from)
         ignore(from);
 }
 
-/* Keywords that set the same value have the same key. */
+/* Returns the canonical keyword, so that aliases of the same setting have the same key. */
 static const char *key_of(const struct directive *d)
 {
         static const char *const aliases[][2] = {{"lb_algo", "lvs_sched"},
@@ -112,7 +112,8 @@ static void drop_other_family(struct import *im, struct directive *addresses)
         }
 }
 
-/* Directory services permit more characters in a user or group name than useradd(8) does. */
+/* Returns whether the word could be a user or group name. Directory services permit more characters than
+ * useradd(8) does. */
 static bool can_be_account(const char *word)
 {
         for (const unsigned char *c = (const unsigned char *)word; *c; c++)
@@ -139,7 +140,8 @@ static void drop_script_without_account(struct import *im, struct directive *d)
         }
 }
 
-/* Only the first word behind the keyword is the command line. Of a notify script, the next words are a user and a group. */
+/* In keepalived, only the first word after the keyword is the command line. For a notify script, the next
+ * words are a user and a group. */
 static void drop_unquoted_arguments(struct import *im, struct directive *d)
 {
         const char *keyword = directive_word(d, 0);

@@ -1,7 +1,7 @@
-/* keepalived_inside.h - what the parts of the keepalived import share, and no one else.
+/* Declarations shared by the files of the keepalived importer. Private to that importer.
  *
- * The files of all nodes say the same of most things, each for its own node. An instance is known by its
- * name, or else by its virtual router's number, which is what counts on the network. */
+ * Each node has its own file, and most of the files' contents are the same. VRRP instances in different files
+ * are matched by name, or else by virtual_router_id, which is what identifies an instance on the network. */
 #pragma once
 
 #include "import/directive.h"
@@ -12,29 +12,29 @@
 struct ka_node {
         const char *name, *path;
         struct directive *conf;
-        struct directive *global; /* global_defs; NULL: there is none */
+        struct directive *global; /* the global_defs block, or NULL */
         struct item *item;
 };
 
 struct ka_instance {
         const char *name;
-        struct directive *of[KA_NODES]; /* NULL: that node does not have it */
+        struct directive *of[KA_NODES]; /* the instance's block in each node's file, or NULL */
         int priority[KA_NODES];
         struct ka_group *group;
         struct ka_instance *next;
 };
 
-/* A sync group, or an instance by itself. */
+/* A future haven group: a sync group, or an instance that is in no sync group. */
 struct ka_group {
         const char *name;
         struct item *item;
-        struct directive *sync[KA_NODES]; /* NULL: it is none */
-        int order[KA_NODES], node_count;  /* nodes, the best one first */
-        int priority[KA_NODES];           /* by node; 0: it does not take part */
-        int bonus[KA_NODES];              /* by which scripts that succeed raise it */
-        bool weighs;                      /* some scripts have a weight: `at` says where one is tracked */
+        struct directive *sync[KA_NODES]; /* the vrrp_sync_group block in each node's file, or NULL */
+        int order[KA_NODES], node_count;  /* node indexes, highest priority first */
+        int priority[KA_NODES];           /* indexed by node; 0 if the node is not in the group */
+        int bonus[KA_NODES];              /* priority that successful track scripts add */
+        bool weighs;                      /* a tracked item has a weight; `at` is the first such entry */
         struct place at;
-        bool counts; /* what the numbers are matters, and not their order alone */
+        bool counts; /* the priority values matter, not only their order */
         struct ka_group *next;
 };
 
@@ -44,28 +44,32 @@ struct ka {
         struct ka_node node[KA_NODES];
         struct ka_instance *instance;
         struct ka_group *group, **group_end;
-        int group_count[KA_NODES]; /* that a node takes part in */
+        int group_count[KA_NODES]; /* number of groups that each node belongs to */
         int check_count[KA_NODES];
-        struct names owners; /* floating address to struct ka_group */
+        struct names owners; /* maps each virtual IP to its struct ka_group */
 };
 
-/* A time in seconds, as keepalived has it, in microseconds; `fallback` where there is none. */
+/* Converts the directive's value from seconds to microseconds. Returns `fallback` if `d` is NULL or the value
+ * is invalid. */
 int64_t ka_time(const struct directive *d, int64_t fallback);
 int ka_number(const struct directive *d, int fallback);
-/* The same as haven writes it: "3.6s". */
+/* Formats microseconds in haven's syntax, such as "3.6s". */
 const char *ka_time_text(struct import *im, int64_t us);
-/* The setting of the first of these that is there: instance, then global_defs. */
+/* Returns the directive `word` in the block `in`, or else `global_word` in the node's global_defs, or NULL.
+ * Marks both as used. */
 struct directive *ka_setting(const struct ka *k, int node, struct directive *in, const char *word,
                              const char *global_word);
 
-/* A script of keepalived as a command line with the same arguments, for haven or for a shell. */
+/* Converts a keepalived script to a command line with the same arguments, which either haven or a shell can
+ * run. */
 const char *ka_command(struct ka *k, const char *text, struct place at);
 /* The user and group of a script. */
 struct ka_account {
-        const char *user, *group; /* group "": the user's primary group */
-        bool is_named;            /* false: keepalived's default */
+        const char *user, *group; /* an empty group means the user's primary group */
+        bool is_named;            /* false if keepalived's default applies */
 };
-/* From the words of `d` that begin at index `word`, or else from script_user. `d` may be NULL. */
+/* Returns the account that the words of `d` from index `word` name, or else the one from script_user or
+ * keepalived's default. `d` can be NULL. */
 struct ka_account ka_account(struct ka *k, int node, const struct directive *d, size_t word);
 /* Sets the user of the command check that was made from `script`, a vrrp_script or MISC_CHECK block. */
 void ka_draft_user(struct ka *k, int node, struct directive *script, struct item *check);
@@ -81,15 +85,15 @@ void ka_drop_ignored(struct import *im, struct directive *in);
 bool ka_report_missing_parameter(struct import *im, const struct directive *d);
 /* Reports the instances that keep keepalived from starting. Call after ka_vrrp(). */
 void ka_report_invalid_instances(struct ka *k);
-/* Whether the instance is subject to vrrp_strict or strict_mode on that node. */
+/* Returns whether the instance is subject to vrrp_strict or strict_mode on that node. */
 bool ka_is_strict(struct ka *k, const struct ka_instance *i, int node);
 
-/* In this order, for in this order it is written. */
-void ka_vrrp(struct ka *k);   /* reads who may run what; drafts nothing */
-void ka_groups(struct ka *k); /* groups without what is in them */
-void ka_track(struct ka *k);  /* what they depend on: checks, mostly of the nodes */
-void ka_lvs(struct ka *k);    /* virtual servers */
+/* The phases of the import. They must be called in this order, which is also the order of the output. */
+void ka_vrrp(struct ka *k);   /* collects instances, groups and priorities; adds no items */
+void ka_groups(struct ka *k); /* adds the group sections, without resources */
+void ka_track(struct ka *k);  /* adds tracked scripts, processes and interfaces as node checks */
+void ka_lvs(struct ka *k);    /* adds the virtual servers */
 void ka_addresses(struct ka *k);
 void ka_audit_addresses(struct ka *k); /* reports each virtual IP of the files that the draft lacks */
-void ka_notify(struct ka *k);          /* routes, rules, and programs that are told */
-void ka_prefer(struct ka *k);          /* by how much each node is preferred */
+void ka_notify(struct ka *k);          /* adds routes, rules and notify scripts */
+void ka_prefer(struct ka *k);          /* adds each node's preference value */

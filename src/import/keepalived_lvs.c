@@ -1,3 +1,5 @@
+/* Imports keepalived's virtual_server blocks as directors, with their pools, real servers and health checks.
+ * Called from keepalived.c. */
 #include "import/keepalived_inside.h"
 
 #include "base/text.h"
@@ -5,16 +7,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* One virtual_server as it is being carried over. */
+/* The state of the virtual_server that is being imported. */
 struct lvs {
         struct ka *k;
-        int node; /* whose file defines it */
+        int node; /* the node whose file defines the virtual_server */
         struct directive *server;
         struct item *director;
-        const struct directive *method; /* NULL: none is named */
-        const char *forward;            /* the same in haven's words */
-        const char *port;               /* of the virtual service; "" is all */
-        struct names pools;             /* by what their servers are asked */
+        const struct directive *method; /* the forwarding method's directive, or NULL */
+        const char *forward;            /* the forwarding method as haven names it */
+        const char *port;               /* the virtual service's port; "" for all, NULL for a mark */
+        struct names pools;             /* pools, indexed by the signature of their checks */
         struct item *pool[64];
         size_t pool_count;
 };
@@ -24,7 +26,7 @@ static const char *forward_word(const char *method)
         return strcmp(method, "DR") == 0 ? "direct" : strcmp(method, "TUN") == 0 ? "tunnel" : "masq";
 }
 
-/* NAT|DR|TUN [type ipip|gue port N|gre] [nocsum|csum|remcsum] */
+/* Imports a forwarding method: NAT|DR|TUN [type ipip|gue port N|gre] [nocsum|csum|remcsum]. */
 static void draft_forward(struct import *im, struct item *in, const struct directive *d)
 {
         const char *forward = forward_word(directive_word(d, 1));
@@ -42,7 +44,8 @@ static void draft_forward(struct import *im, struct item *in, const struct direc
         }
 }
 
-/* The port under which the kernel has the server: that of the service, unless packets are rewritten. */
+/* Returns the real server's port in the kernel's table. Except with NAT, this is the virtual service's
+ * port. */
 static const char *real_port(const struct lvs *l, const struct directive *real)
 {
         const struct directive *method = directive_use((struct directive *)real, "lvs_method");
@@ -52,8 +55,8 @@ static const char *real_port(const struct lvs *l, const struct directive *real)
                                                                              : l->port;
 }
 
-/* The port that a checker connects to; NULL if that is real_port(). keepalived checks the port of the real_server line even
- * if the forwarding method cannot send connections there. */
+/* Returns the port that a checker connects to, or NULL if that is real_port(). keepalived checks the port of
+ * the real_server line even if the forwarding method cannot send connections there. */
 static const char *check_port(const struct lvs *l, const struct directive *real, struct directive *checker)
 {
         const struct directive *port = directive_use(checker, "connect_port");
@@ -66,7 +69,8 @@ static const char *check_port(const struct lvs *l, const struct directive *real,
                        : NULL;
 }
 
-/* The settings that all checkers have, each in the checker, the server, or the virtual server. */
+/* Looks up a setting that is common to all checkers: first in the checker, then in the real server, then in
+ * the virtual server. */
 static struct directive *anywhere(struct lvs *l, struct directive *real, struct directive *checker,
                                   const char *word)
 {
@@ -90,7 +94,7 @@ static void draft_rhythm(struct lvs *l, struct item *check, struct directive *re
         retries = ka_number(get ? get : retry, retries);
         again = ka_time(anywhere(l, real, checker, "delay_before_retry"), again);
         interval = interval < 50000 ? 50000 : interval;
-        timeout = timeout ? timeout : interval; /* in a pool, it may exceed the interval */
+        timeout = timeout ? timeout : interval; /* In a pool, the timeout may exceed the interval. */
         item_set(im, check, "interval", "%s", ka_time_text(im, interval));
         item_set(im, check, "timeout", "%s", ka_time_text(im, timeout < 10000 ? 10000 : timeout));
         item_set(im, check, "fall", "%d", (retries < 0 ? 0 : retries > 63 ? 63 : retries) + 1);
@@ -381,7 +385,8 @@ static void draft_scheduler(struct lvs *l, struct item *v)
         }
 }
 
-/* The same options as keywords of their own. */
+/* Imports the scheduler options that are written as separate keywords instead of after the scheduler's
+ * name. */
 static void draft_flags(struct lvs *l, struct item *v)
 {
         static const char *const flags[][2] = {{"sh-port", "port"},
@@ -423,7 +428,7 @@ static void draft_quorum(struct lvs *l, struct item *v)
                          *method = directive_use(l->server, "sorry_server_lvs_method");
         int need = ka_number(quorum, 1), slack = ka_number(directive_use(l->server, "hysteresis"), 0);
 
-        slack = slack < need ? slack : need - 1; /* as keepalived limits it */
+        slack = slack < need ? slack : need - 1; /* keepalived applies the same limit. */
         if (need + slack > 1)
                 item_set(im, v, "quorum", "%d", need + slack);
         if (slack > 0 && need > slack)
@@ -470,7 +475,8 @@ static void draft_virtual(struct lvs *l, struct place at, const char *title, boo
                 item_set(im, v, "failed", "quiesce");
 }
 
-/* lvs_sync_daemon IF [INSTANCE] [id N]; older files have two words for it. */
+/* Imports "lvs_sync_daemon IF [INSTANCE] [id N]". Older files use lvs_sync_daemon_interface in an instance
+ * instead. */
 static void draft_sync(struct ka *k, struct item *director)
 {
         struct directive *d = directive_use(k->node[0].global, "lvs_sync_daemon");
@@ -490,13 +496,14 @@ static void draft_sync(struct ka *k, struct item *director)
                         item_set(k->im, director, "sync-id", "%s", d->word[w + 1]);
 }
 
-/* The director of the group that has the address; of the first group where none has. */
+/* Returns the director of the group that has the address, or of the first group if none has it. Creates the
+ * director if necessary. */
 static struct item *director_of(struct ka *k, struct directive *server, const char *address)
 {
         struct ka_group *g = names_find(&k->owners, address);
 
         const struct ka_group *first = k->group;
-        while (first && !first->item) /* a sync group without an instance */
+        while (first && !first->item) /* Skip sync groups that have no instance. */
                 first = first->next;
         if (!g && !first) {
                 g = arena_new(&k->im->arena, sizeof(*g));
@@ -521,7 +528,7 @@ static struct item *director_of(struct ka *k, struct directive *server, const ch
         return d;
 }
 
-/* ADDRESS[-LAST] [PORT], or fwmark N, one or many services. */
+/* Imports ADDRESS[-LAST] [PORT] or "fwmark N". An address range becomes several virtual services. */
 static void draft_entry(struct lvs *l, const struct directive *d, size_t w, bool inhibit)
 {
         struct import *im = l->k->im;
@@ -557,7 +564,7 @@ static void draft_server(struct lvs *l)
         struct directive *entries = NULL;
         bool all = directive_flag(l->server, "inhibit_on_failure"), inhibit = false, removes = false;
 
-        directive_use(l->server, "delay_loop"); /* it has no effect if there is no check */
+        directive_use(l->server, "delay_loop"); /* Do not report it: without checks, it has no effect. */
         l->method = method ? method : kind;
         l->forward = l->method ? forward_word(directive_word(l->method, 1)) : "masq";
         l->port = directive_word(l->server, 2);

@@ -1,13 +1,15 @@
+/* Imports keepalived's notify scripts, virtual routes and rules, and the nodes' priorities. Called from
+ * keepalived.c. */
 #include "import/keepalived_inside.h"
 
 #include "base/text.h"
 
 #include <string.h>
 
-/* What is done when a node becomes master, and when it is none any more: lines of a shell's script. */
+/* Shell commands to run when a node becomes master, and when it stops being master. */
 struct steps {
         struct growing start, stop;
-        struct place at; /* without a file: there is nothing to do */
+        struct place at; /* at.file is NULL if there are no commands */
 };
 
 static struct steps no_steps(struct ka *k)
@@ -24,7 +26,8 @@ static bool runs_as_root(struct ka *k, int node, const struct directive *d)
         return strcmp(a.user, "root") == 0 && (!*a.group || strcmp(a.group, "root") == 0);
 }
 
-/* "COMMAND [USER [GROUP]]", called with `arguments`, as a shell has it. */
+/* Converts "COMMAND [USER [GROUP]]" to a shell command that runs COMMAND with `arguments` under that
+ * account. */
 static const char *told_command(struct ka *k, int node, const struct directive *d, const char *arguments)
 {
         struct ka_account a = ka_account(k, node, d, 2);
@@ -45,11 +48,12 @@ void ka_draft_hook(struct ka *k, int node, const struct directive *d, struct ite
         item_set(k->im, in, setting, "%s%s", runs_as_root(k, node, d) ? "" : "/usr/bin/env ", command);
 }
 
-/* Programs that hear what becomes of a node, as a shell's text: what haven calls it with are its $1 to $4. */
+/* A group's notify scripts on one node, combined into one shell script. haven passes its notification
+ * arguments as $1 to $4. */
 struct told {
         struct growing text;
-        struct place at;   /* without a file: there are none */
-        const char *plain; /* one program that takes the arguments as they are; NULL: there is more */
+        struct place at;   /* at.file is NULL if there are no scripts */
+        const char *plain; /* the only script, if it needs no wrapper; otherwise NULL */
 };
 
 static void take_told(struct ka *k, int node, struct directive *in, const char *kind, const char *name,
@@ -84,7 +88,7 @@ static void take_told(struct ka *k, int node, struct directive *in, const char *
         grow_text(&t->text, "%s; ", told_command(k, node, always, arguments));
 }
 
-/* A route or rule in the words of ip(8), which are keepalived's as well. */
+/* A route or rule in the syntax of ip(8), which keepalived also uses. */
 struct route_words {
         struct growing text;
         const char *verb, *family;
@@ -98,7 +102,8 @@ static struct route_words read_route(struct ka *k, const struct directive *d, co
         for (size_t w = 0; w < d->count; w++) {
                 const char *said = strcmp(d->word[w], "gw") == 0 ? "via" : d->word[w];
                 w += strcmp(said, "track_group") == 0;
-                if (text_has_word("no_track,no-track,track_group", said)) /* keepalived's own options */
+                /* These options exist only in keepalived. */
+                if (text_has_word("no_track,no-track,track_group", said))
                         continue;
                 if (text_has_word("add,append,prepend,replace", said)) {
                         r.verb = said;
@@ -137,7 +142,8 @@ static void take_routes(struct ka *k, struct directive *in, const char *word, co
         }
 }
 
-/* A program of heartbeat's kind, written on one line, that remembers in /run whether it was started. */
+/* Adds a Heartbeat-style script resource that runs the steps. The script is a single line, and records in
+ * /run whether it has been started. */
 static void draft_steps(struct ka *k, const struct ka_group *g, const struct steps *s, const char *what,
                         const char *name)
 {
@@ -197,7 +203,8 @@ static void draft_routes(struct ka *k, const struct ka_instance *i)
         draft_steps(k, i->group, &first, "routes", i->name);
 }
 
-/* All that hears of the group on one node: its own programs, and those of its instances. */
+/* Collects the notify scripts of the group on one node: those of its instances, and those of the sync
+ * group. */
 static struct told told_on(struct ka *k, const struct ka_group *g, int node)
 {
         struct told t = {.text.arena = &k->im->arena};
@@ -221,8 +228,8 @@ static bool holds_something(const struct ka_group *g)
         return false;
 }
 
-/* Where keepalived has no address of its own, these programs do the work, as in a cloud: then they are what the
- * group is made of, and are waited for. */
+/* Imports the notify scripts as a script resource, which haven waits for. This is used if the group has no
+ * other resources, as in a cloud, where the scripts move the address themselves. */
 static void draft_work(struct ka *k, const struct ka_group *g, const struct told *told)
 {
         struct import *im = k->im;
@@ -272,7 +279,7 @@ static void draft_told(struct ka *k, struct ka_group *g)
                 draft_work(k, g, &first);
                 return;
         }
-        g->counts = true; /* they are told the number */
+        g->counts = true; /* The scripts receive the priority as an argument. */
         if (first.plain)
                 item_set(k->im, g->item, "notify", "%s", first.plain);
         else

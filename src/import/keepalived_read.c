@@ -1,3 +1,4 @@
+/* The tokenizer and parser for keepalived.conf, used by the keepalived importer. See keepalived_read.h. */
 #include "import/keepalived_read.h"
 
 #include "config/tree.h"
@@ -12,7 +13,7 @@
 #define FILES_MAX     256
 #define INCLUDE_DEPTH 16
 #define BLOCK_DEPTH   64
-#define EXPANDED_MAX  (16 * 1024 * 1024) /* of all lines, with their parameters in place */
+#define EXPANDED_MAX  (16 * 1024 * 1024) /* total size of all lines after parameter substitution */
 #define EXPAND_DEPTH  8
 
 struct reader {
@@ -23,15 +24,15 @@ struct reader {
         int depth, files, include_depth;
         size_t expanded;
         struct growing comment;
-        char *letters; /* room for the longest word of a line */
+        char *letters; /* buffer for the longest word of a line */
         size_t letters_size;
-        const char **word; /* of one line */
+        const char **word; /* the words of the current line */
         size_t word_size;
 };
 
 static void read_file(struct reader *r, const char *path);
 
-/* Where a comment begins outside of quotes; the line's end without one. */
+/* Returns the start of a comment outside quotes, or the end of the line if there is none. */
 static char *find_comment(char *line)
 {
         char quote = 0;
@@ -49,7 +50,7 @@ static char *find_comment(char *line)
         return line;
 }
 
-/* Writes `text` with its parameters replaced, "$NAME" and "${NAME}", and those in their values. */
+/* Writes `text` with the parameters "$NAME" and "${NAME}" replaced, recursively. */
 static void expand_into(struct reader *r, const char *text, int depth, FILE *to)
 {
         while (*text && r->expanded < EXPANDED_MAX) {
@@ -95,7 +96,7 @@ static char *expand(struct reader *r, char *line, struct place at)
         return line;
 }
 
-/* $NAME=VALUE at the beginning of a line. */
+/* Handles a definition $NAME=VALUE at the beginning of a line. Returns false for any other line. */
 static bool take_parameter(struct reader *r, const char *line)
 {
         size_t n = 1;
@@ -138,8 +139,8 @@ char keepalived_unescape(const char **at)
         return named ? to[named - from] : *c;
 }
 
-/* The next word, its quotes taken away; a brace that stands at a word's edge is one by itself. NULL: the end.
- */
+/* Returns the next word without its quotes, or NULL at the end of the line. A brace at the start or end of a
+ * word is a separate word. */
 static char *next_word(struct reader *r, const char **at, bool *ret_quoted)
 {
         char *to = r->letters, quote = 0;
@@ -150,7 +151,7 @@ static char *next_word(struct reader *r, const char **at, bool *ret_quoted)
                 c++;
         *ret_quoted = false;
         const char *template = strncmp(c, "{{", 2) == 0 ? strstr(c, "}}") : NULL;
-        if (template) { /* what a program was to fill in */
+        if (template) { /* an unexpanded template placeholder */
                 *at = template + 2;
                 *ret_quoted = true;
                 return arena_text(&r->im->arena, c, (size_t)(*at - c));
@@ -179,7 +180,8 @@ static char *next_word(struct reader *r, const char **at, bool *ret_quoted)
         return arena_text(&r->im->arena, r->letters, (size_t)(to - r->letters));
 }
 
-/* A pattern may, where its directory is there. Any other file is missed. */
+/* Returns whether it is harmless that an include matches nothing. This is true for a wildcard pattern whose
+ * directory exists; any other file is really missing. */
 static bool may_find_nothing(struct reader *r, const char *pattern)
 {
         const char *slash = strrchr(pattern, '/'), *file = slash ? slash + 1 : pattern;
@@ -207,7 +209,8 @@ static void include(struct reader *r, const struct directive *d, struct place at
                 return;
         }
         size_t top = strcspn(pattern + 1, "/") + 1;
-        if (pattern[0] == '/' && strncmp(pattern, at.file, top) != 0) /* copied from another node? */
+        /* The main file might be a copy from another node. */
+        if (pattern[0] == '/' && strncmp(pattern, at.file, top) != 0)
                 remark(r->im, REMARK_OTHER, at, NULL,
                        "%.40s %.200s was read from this machine; verify that the included files are the same "
                        "as those on the keepalived node",
@@ -225,7 +228,7 @@ static void open_block(struct reader *r, struct directive *d, struct place at)
                 refuse(r->im, at, "blocks are nested more than %d levels deep", BLOCK_DEPTH);
                 return;
         }
-        if (!d) { /* a brace on a line of its own belongs to the line before */
+        if (!d) { /* A brace on its own line belongs to the previous line. */
                 d = r->in->last;
                 if (!d || d->block)
                         d = directive_new(r->im, r->in, at, 0, NULL);
@@ -255,7 +258,7 @@ static struct directive *add_words(struct reader *r, struct place at, size_t cou
         return d;
 }
 
-/* Room for the words of a line of so many bytes. */
+/* Enlarges the buffers for the words of a line of `size` bytes. */
 static void make_room(struct reader *r, size_t size)
 {
         if (size + 1 <= r->letters_size)
@@ -296,7 +299,8 @@ static void read_words(struct reader *r, const char *line, struct place at, cons
         }
 }
 
-/* "@ID ..." and "@^ID ...": the rest where the line is for this node, else NULL. */
+/* Evaluates the conditions "@ID ..." and "@^ID ...". Returns the rest of the line if it applies to this node,
+ * or else NULL. */
 static char *for_node(const struct reader *r, char *line)
 {
         if (line[strspn(line, " \t")] != '@')
@@ -328,7 +332,7 @@ static void read_line(struct reader *r, char *line, struct place at)
                 if (beside)
                         comment_keep(&r->comment, beside);
                 else
-                        comment_take(&r->comment); /* an empty line parts it from what follows */
+                        comment_take(&r->comment); /* A blank line detaches the preceding comments. */
                 return;
         }
         if (strncmp(line + strspn(line, " \t"), "~SEQ", 4) == 0 ||

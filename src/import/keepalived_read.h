@@ -1,11 +1,13 @@
-/* keepalived_read.h - keepalived.conf as a tree: comments, quotes, includes, parameters and conditional
- * lines. */
+/* Parses keepalived.conf into a tree of directives. Handles comments, quotes, includes, parameters and
+ * conditional lines. */
 #pragma once
 
 #include "import/directive.h"
 
-/* The file and what it includes, as the node `id` reads it. NULL: it could not be read, which is remarked. */
+/* Parses the file and its includes, evaluating conditional lines for the node `id`. Returns NULL, after
+ * adding a remark, if the file cannot be read. */
 struct directive *keepalived_read(struct import *im, const char *path, const char *id);
 
-/* The character for the escape sequence whose backslash is at `*at`. Leaves `*at` at the last byte of the sequence. */
+/* Returns the character for the escape sequence whose backslash is at `*at`. Leaves `*at` at the last byte of
+ * the sequence. */
 char keepalived_unescape(const char **at);

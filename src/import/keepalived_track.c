@@ -1,3 +1,5 @@
+/* Imports keepalived's tracked scripts, processes and interfaces as health checks of the nodes. Called from
+ * keepalived.c. */
 #include "import/keepalived_inside.h"
 
 #include "base/text.h"
@@ -6,13 +8,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Something that is looked at, and on which nodes it counts for which groups. */
+/* A tracked script, process or interface, and the nodes on which it is tracked. */
 struct tracked {
         const char *name;
-        struct directive *of[KA_NODES]; /* vrrp_script, or track_interface's line */
+        struct directive *of[KA_NODES]; /* its definition, or the line in track_interface */
         bool counts[KA_NODES];
-        int groups[KA_NODES];  /* that go by it on that node */
-        int penalty[KA_NODES]; /* 0: its failure is the node's */
+        int groups[KA_NODES];  /* number of groups that track it on each node */
+        int penalty[KA_NODES]; /* priority lost on failure; 0 makes the node ineligible */
         void (*draft)(struct ka *k, int node, struct directive *d);
         struct tracked *next;
 };
@@ -20,12 +22,13 @@ struct tracked {
 struct tracking {
         struct ka *k;
         struct names by_name;
-        struct names defined[KA_NODES]; /* "vrrp_script NAME" */
+        struct names defined[KA_NODES]; /* definitions, with keys such as "vrrp_script NAME" */
         struct tracked *first, **end;
 };
 
-/* "killall -0 haproxy" and "pidof haproxy" ask whether a program runs: then it is that program's name. Only root can signal every
- * process. */
+/* Recognizes commands such as "killall -0 haproxy" and "pidof haproxy", which test whether a program is
+ * running. Returns the program's name, or NULL. killall qualifies only if it runs as root, because only root
+ * can signal every process. */
 static const char *program_asked_for(struct import *im, const char *command, bool as_root)
 {
         char *copy = arena_text(&im->arena, command, strlen(command)), *save = NULL;
@@ -50,7 +53,8 @@ static const char *program_asked_for(struct import *im, const char *command, boo
         return strcmp(base, "pidof") == 0 ? name : NULL;
 }
 
-/* "</dev/tcp/127.0.0.1/80", which is bash's way to ask whether somebody listens. */
+/* Recognizes "</dev/tcp/127.0.0.1/80", the bash idiom for testing whether a port accepts connections, and
+ * adds a TCP check for it. */
 static bool draft_listening(struct import *im, struct item *in, const char *command, struct item **ret_check)
 {
         char host[64], port[8], more;
@@ -124,7 +128,7 @@ static void draft_process(struct ka *k, int node, struct directive *d)
         int quorum = ka_number(directive_use(d, "quorum"), 1);
         if (quorum > 1)
                 item_set(k->im, check, "least", "%d", quorum);
-        item_set(k->im, check, "interval", "1s"); /* keepalived reacts at once */
+        item_set(k->im, check, "interval", "1s"); /* keepalived reacts immediately. */
         item_set(k->im, check, "fall", "1");
         item_set(k->im, check, "rise", "1");
 }
@@ -157,7 +161,7 @@ static struct tracked *find_tracked(struct tracking *t, const char *kind, const 
         return found;
 }
 
-/* Its number behind "weight", or that of the script itself. */
+/* Returns the number after "weight" in the track entry, or else the weight in the definition. */
 static int weight_of(const struct directive *line, struct directive *of)
 {
         for (size_t w = 1; w + 1 < line->count; w++)
@@ -166,7 +170,8 @@ static int weight_of(const struct directive *line, struct directive *of)
         return ka_number(directive_use(of, "weight"), 0);
 }
 
-/* Its failure costs the node `weight`, or the bonus that its success gives: both are the same distance. */
+/* Converts a weight to a penalty. A negative weight is subtracted on failure, and a positive weight is added
+ * on success. In both cases, a failure lowers the priority by the absolute value. */
 static void weigh(struct tracked *what, struct ka_group *g, int node, int weight, struct place at)
 {
         what->penalty[node] = weight > 1000 ? 1000 : weight < -1000 ? 1000 : abs(weight);
@@ -203,7 +208,7 @@ static const struct {
 
 #define TRACK_INTERFACE 2 /* index in `kinds` */
 
-/* Something in a track block. */
+/* An entry in a track block. */
 struct entry {
         size_t kind;
         struct directive *line, *of; /* the entry, and its definition */
@@ -240,7 +245,8 @@ static bool is_reversed(const struct entry *e)
         return d && d->count > 1 && strcmp(d->word[d->count - 1], "reverse") == 0;
 }
 
-/* Applies keepalived's rules for weights. `i` is NULL for an entry of a sync group. False: the entry does not count. */
+/* Applies keepalived's rules for weights. `i` is NULL for an entry of a sync group. Returns false if the
+ * entry is not imported. */
 static bool apply_weight_rules(struct ka *k, const struct ka_instance *i, int node, struct entry *e)
 {
         struct directive *sync = i ? i->group->sync[node] : NULL;
@@ -271,7 +277,7 @@ static bool apply_weight_rules(struct ka *k, const struct ka_instance *i, int no
         return true;
 }
 
-/* What one instance, or the sync group if `i` is NULL, tracks on one node. */
+/* Collects what one instance, or the sync group if `i` is NULL, tracks on one node. */
 static void collect(struct tracking *t, struct ka_group *g, const struct ka_instance *i, int node)
 {
         struct directive *in = i ? i->of[node] : g->sync[node],
@@ -284,7 +290,7 @@ static void collect(struct tracking *t, struct ka_group *g, const struct ka_inst
                         struct entry e = {kind, line, define ? definition(t, node, define, name) : line, 0};
                         line->used = true;
                         if (!define && own && strcmp(directive_word(own, 1), name) == 0)
-                                continue; /* keepalived ignores it; see track_own_interface() */
+                                continue; /* keepalived ignores this entry; see track_own_interface(). */
                         if (!e.of) {
                                 remark(t->k->im, REMARK_LEFT, line->at, NULL,
                                        "%s: no %s named %.100s is defined, so keepalived ignores this entry and it is not imported",
@@ -312,7 +318,8 @@ static bool has_address_on(struct directive *instance, const char *word, const c
         return false;
 }
 
-/* keepalived tracks the interface of an instance. haven does so by itself only for an interface that has a virtual IP. */
+/* keepalived always tracks the interface of an instance. haven does so automatically only for an interface
+ * that has a virtual IP, so any other interface needs an explicit check. */
 static void track_own_interface(struct tracking *t, const struct ka_instance *i, int node)
 {
         struct directive *own = directive_use(i->of[node], "interface");
@@ -325,8 +332,9 @@ static void track_own_interface(struct tracking *t, const struct ka_instance *i,
         add_tracked(t, i->group, node, &(struct entry){TRACK_INTERFACE, line, line, 0});
 }
 
-/* A node's own check does what keepalived does: it is looked at everywhere, all the time, and the group comes
- * back. But it counts for all groups of the node. */
+/* Adds the tracked item as a check in the node sections. This matches keepalived: a node check runs on every
+ * node all the time, so the group can return when the check recovers. However, a node check affects all
+ * groups on the node. */
 static void draft(struct ka *k, struct tracked *what)
 {
         for (int n = 0; n < k->node_count; n++) {
@@ -350,7 +358,7 @@ static void draft(struct ka *k, struct tracked *what)
         }
 }
 
-/* What is defined, and nobody goes by. */
+/* Reports the definitions that no instance tracks. */
 static void report_idle(struct tracking *t, int node, const char *track, const char *word)
 {
         struct ka *k = t->k;

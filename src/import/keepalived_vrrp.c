@@ -1,3 +1,5 @@
+/* Imports keepalived's VRRP instances and sync groups as groups, with their node order, failback setting and
+ * virtual IPs. Called from keepalived.c. */
 #include "import/keepalived_inside.h"
 
 #include "base/text.h"
@@ -12,7 +14,8 @@ static struct ka_instance *find_instance(struct ka *k, struct names *by_name, st
         return i ? i : number[0] ? names_find(by_number, number) : NULL;
 }
 
-/* Two instances of one file may have one number: one for IPv4, one for IPv6, or on other interfaces. */
+/* Returns a key made of the virtual_router_id and the address family. Two instances in one file can have the
+ * same ID if one is IPv4 and the other IPv6, or if they use different interfaces. */
 static const char *number_of(struct ka *k, struct directive *d)
 {
         const struct directive *number = directive_use(d, "virtual_router_id"),
@@ -92,7 +95,8 @@ static struct ka_group *new_group(struct ka *k, const char *name)
         return g;
 }
 
-/* The words of its "group" block, however they are parted. */
+/* Assigns the instances in a sync group's "group" block to `g`. The names can be on one line or on
+ * several. */
 static void join_members(struct ka *k, struct ka_group *g, const struct names *by_name,
                          struct directive *members)
 {
@@ -135,7 +139,8 @@ static void collect_groups(struct ka *k)
                         i->group = new_group(k, i->name);
 }
 
-/* The best node first: by priority, then by who begins as master. */
+/* Orders the group's nodes by descending priority. On a tie, a node whose initial state is MASTER comes
+ * first. */
 static void order_nodes(struct ka *k, const struct ka_instance *i)
 {
         struct ka_group *g = i->group;
@@ -162,8 +167,8 @@ static void order_nodes(struct ka *k, const struct ka_instance *i)
                        i->name, k->node[g->order[0]].name, k->node[g->order[1]].name);
 }
 
-/* Why keepalived ignores nopreempt and preempt_delay in the instance; NULL if it does not. In strict mode, the priority alone
- * determines the initial state. */
+/* Returns why keepalived ignores nopreempt and preempt_delay in the instance, or NULL if it does not. In
+ * strict mode, the priority alone determines the initial state. */
 static const char *always_preempts(struct ka *k, const struct ka_instance *i, int node)
 {
         if (i->priority[node] == KA_OWNER)
@@ -219,7 +224,8 @@ static void draft_failback(struct ka *k, const struct ka_instance *i, int best)
         }
 }
 
-/* A sync group goes by the first of its instances. */
+/* Reports an instance whose failback behavior differs from that of its sync group, which follows its first
+ * instance. */
 static void join_failback(struct ka *k, const struct ka_instance *i)
 {
         const struct item *failback = item_find(i->group->item, "failback");
@@ -263,7 +269,8 @@ void ka_vrrp(struct ka *k)
         }
 }
 
-/* So that what belongs to an address can come before it. */
+/* Records the group of each virtual IP, so that a director can be added to the group before the addresses
+ * are. */
 static void note_owners(struct ka *k, const struct ka_instance *i, const char *word)
 {
         char text[IP_TEXT];
@@ -297,7 +304,7 @@ void ka_groups(struct ka *k)
         }
 }
 
-/* The interface of an instance; NULL where its name is another one on each node. */
+/* Returns the interface of an instance, or NULL if its name differs between the nodes. */
 static const char *device_of(struct ka *k, const struct ka_instance *i)
 {
         const char *device = NULL;
@@ -333,9 +340,9 @@ static void draft_broadcast(struct ka *k, struct item *address, const struct ip 
                 item_set(k->im, address, "broadcast", "%s", given);
 }
 
-/* The words behind an address. */
+/* The options that follow an address. */
 struct address_words {
-        const char *device; /* NULL: the interface of the instance */
+        const char *device; /* NULL means the instance's interface */
         const char *label, *broadcast;
 };
 
@@ -367,7 +374,8 @@ static struct address_words take_address_words(struct ka *k, const struct direct
         return words;
 }
 
-/* Every node's file repeats the addresses. Within one file, an address may be on several interfaces, as fe80::1 often is. */
+/* Returns whether the address has already been imported, and records it otherwise. Every node's file repeats
+ * the addresses. Within one file, an address can be on several interfaces, as fe80::1 often is. */
 static bool is_drafted(struct ka *k, struct names *drafted, const char *address, int node, const char *device)
 {
         const struct ka_node *first = names_find(drafted, address);
@@ -446,7 +454,7 @@ void ka_addresses(struct ka *k)
                 }
 }
 
-/* The address without its prefix length, in canonical form; NULL: the word is not an address. */
+/* Returns the address in canonical form without its prefix length, or NULL if the word is not an address. */
 static const char *address_of(struct ka *k, const char *word)
 {
         char text[IP_TEXT];

@@ -1,3 +1,5 @@
+/* The ldirectord importer. It parses the files with the director's own parser (director/ldirectord), and
+ * drafts one director section for each file. */
 #include "import/ldirectord.h"
 
 #include "base/perl.h"
@@ -13,12 +15,12 @@ struct ld {
         struct import *im;
         const char *path;
         const struct ldirectord_file *file;
-        const struct ldirectord_service *service; /* that is being carried over */
+        const struct ldirectord_service *service; /* the service being imported */
         struct ldirectord_tried tried;
         struct ldirectord_mistake mistake;
         struct item *director;
-        struct names pools; /* of this service, by what is asked of their servers */
-        const char *port;   /* of the service, "" for a mark */
+        struct names pools; /* this service's pools, indexed by forwarding method and checks */
+        const char *port;   /* the service's port; "" for a firewall mark */
 };
 
 static const char *const forwards[] = {
@@ -42,7 +44,8 @@ static const char *endpoint(struct import *im, const struct ip *ip, uint16_t por
         return arena_format(&im->arena, "%s%s%s:%u", six ? "[" : "", text, six ? "]" : "", port);
 }
 
-/* A password for which haven has a file does not get into the configuration. */
+/* Returns whether the setting can be copied to the new file. If the check supports `password-file`, its
+ * password is not copied, and that setting is added instead. */
 static bool keep_password(struct ld *l, struct item *check, const struct word *w)
 {
         const struct word *file;
@@ -62,7 +65,8 @@ static bool keep_password(struct ld *l, struct item *check, const struct word *w
         return false;
 }
 
-/* What differs from the defaults, by the table that reads and prints them. */
+/* Adds a check section with the settings that differ from the defaults, using the configuration's keyword
+ * table to format them. */
 static void draft_check(struct ld *l, struct item *in, const struct config_check *c,
                         const struct ldirectord_server *s)
 {
@@ -95,7 +99,8 @@ static void draft_check(struct ld *l, struct item *in, const struct config_check
                                 import_report_placeholders(im, values.text[v], (struct place){l->path, 0});
                                 const char *value = import_for_any_server(im, values.text[v], address, port);
                                 size_t bytes = strlen(PERL_MARK_BYTES);
-                                if (strncmp(value, PERL_MARK_BYTES, bytes) == 0) /* people mean letters */
+                                /* Match characters instead of bytes, as users expect. */
+                                if (strncmp(value, PERL_MARK_BYTES, bytes) == 0)
                                         value = arena_format(&im->arena, "%s%s", PERL_MARK, value + bytes);
                                 if (w->list)
                                         item_add(im, check, w->name, value);
@@ -242,7 +247,8 @@ static void draft_service(struct ld *l)
         tell_manners(l);
 }
 
-/* ldirectord leaves the addresses to others; where this machine knows their network, they are there. */
+/* Adds the virtual IPs, which ldirectord leaves to other software. An address is added only if this machine
+ * is on its network; otherwise a remark is added. */
 static void draft_addresses(struct ld *l, struct item *group, struct names *done)
 {
         for (size_t i = 0; i < l->file->service_count; i++) {

@@ -1,7 +1,7 @@
-/* ldirectord.h - ldirectord.cf in haven's own words. */
+/* Converts ldirectord.cf files to director sections in haven's own syntax (`haven import ldirectord`). */
 #pragma once
 
 #include "import/import.h"
 
-/* `word`: the files. */
+/* Runs the import. `word` lists the files. */
 void import_ldirectord(struct import *im, int count, char *const *word);

@@ -1,3 +1,5 @@
+/* Reads this machine's host name, interfaces and /etc/hosts, from which the importers fill in addresses and
+ * prefix lengths that the imported files omit. */
 #include "import/import.h"
 
 #include "config/config.h"
@@ -42,7 +44,8 @@ static void read_interfaces(struct import *im)
         freeifaddrs(all);
 }
 
-/* ADDRESS NAME...: Debian gives a machine's own name a loopback address, of no use to others. */
+/* Parses a line "ADDRESS NAME..." of /etc/hosts. Loopback addresses are skipped: Debian assigns one to the
+ * machine's own name, and other nodes cannot use it. */
 static void read_host(struct import *im, char *line)
 {
         char *save = NULL, *word = strtok_r(line, " \t\r\n", &save);

@@ -1,3 +1,5 @@
+/* The main file of the mon importer. It imports the watches with their hosts, services and dependencies;
+ * mon_check.c and mon_alert.c import the checks and alerts. */
 #include "import/mon.h"
 
 #include "import/mon_inside.h"
@@ -14,7 +16,7 @@ static bool is_host(const char *text)
 /* The enabled members of a hostgroup. */
 struct members {
         struct growing text;
-        bool odd; /* one of them is not a host name */
+        bool odd; /* at least one member is not a host name */
 };
 
 static void add_host(struct mon *m, struct item *watch, const char *host, struct place at,
@@ -32,7 +34,9 @@ static void add_host(struct mon *m, struct item *watch, const char *host, struct
         members->odd |= host[0] != '*' && !is_host(host);
 }
 
-/* If a member is not a host, such as a file system, all members go on the monitor's command line. Returns them then, or NULL. */
+/* Adds the watch's hosts. If a member of the hostgroup is not a host, but for example a file system, all
+ * members must go on the monitor's command line. Returns them as arguments in that case, and NULL
+ * otherwise. */
 static const char *draft_hosts(struct mon *m, struct item *watch, const struct directive *d)
 {
         struct directive *group = names_find(&m->hosts, directive_word(d, 1));
@@ -61,7 +65,7 @@ static const char *draft_hosts(struct mon *m, struct item *watch, const struct d
         return members.odd ? members.text.text : NULL;
 }
 
-/* "SELF:ping && routers:ping": only what has to work as a whole. */
+/* Imports dependencies such as "SELF:ping && routers:ping". Only conjunctions are supported. */
 static void draft_depends(struct mon *m, struct item *service, struct directive *d, const char *self)
 {
         static const char *const words[] = {"depend", "alertdepend", "monitordepend", "hostdepend"};

@@ -1,7 +1,8 @@
-/* mon.h - mon.cf to the watches and alerts of a haven.conf. */
+/* Converts mon's mon.cf to the watch and alert sections of a haven.conf (`haven import mon`). */
 #pragma once
 
 #include "import/import.h"
 
-/* `word`: the file. One that ends in .m4, or defines macros, goes through m4 first. */
+/* Runs the import. `word` names the file. A file that ends in .m4 or defines macros is first processed with
+ * m4. */
 void import_mon(struct import *im, int count, char *const *word);

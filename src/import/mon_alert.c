@@ -1,3 +1,4 @@
+/* Imports the alerts of mon's services as alert sections. Called from mon.c. */
 #include "import/mon_inside.h"
 
 #include "base/text.h"
@@ -6,7 +7,7 @@
 #include <ctype.h>
 #include <string.h>
 
-/* What a period says of all its alerts. */
+/* The settings of a period that apply to all of its alerts. */
 struct terms {
         const char *period, *after, *every;
 };
@@ -25,7 +26,8 @@ static const char *after_of(struct import *im, struct directive *period)
                             : directive_word(d, 1);
 }
 
-/* An address of mail.alert; NULL: it is called in a way that only it knows. */
+/* Returns whether the arguments of mail.alert, from index `from`, are one or more addresses without any
+ * options. */
 static bool only_addresses(const struct directive *d, size_t from)
 {
         for (size_t w = from; w < d->count; w++)
@@ -34,7 +36,8 @@ static bool only_addresses(const struct directive *d, size_t from)
         return d->count > from;
 }
 
-/* Alerts that say the same are one, for all that they are about: haven has 16. */
+/* Returns the alert section for the line, and creates it if necessary. Identical alerts of different services
+ * share a section, because haven supports only ALERTS_MAX alerts. Returns NULL if that limit is reached. */
 static struct item *find_alert(struct mon *m, const struct directive *d, const struct terms *t,
                                unsigned events)
 {
@@ -73,8 +76,8 @@ static struct item *find_alert(struct mon *m, const struct directive *d, const s
                 struct growing command = {.arena = &m->im->arena};
                 import_argument(m->im, &command, mon_program(m, "alert.d", program));
                 for (size_t w = from + 1; w < d->count; w++)
-                        if (strcmp(d->word[w], ";;") !=
-                            0) /* a monitor's last word, which some give alerts too */
+                        /* ";;" ends a monitor line, and some files add it to alert lines too. */
+                        if (strcmp(d->word[w], ";;") != 0)
                                 import_argument(m->im, &command, d->word[w]);
                 item_set(m->im, alert, "command", "%s", command.text);
         }
@@ -93,7 +96,8 @@ static struct item *find_alert(struct mon *m, const struct directive *d, const s
         return alert;
 }
 
-/* One program may be told of failures and of their ends, by a line for each. */
+/* Imports the alerts of one period. Lines that run the same command for different events, such as alert and
+ * upalert, become one alert section. */
 static void take_period(struct mon *m, struct directive *period, const char *about)
 {
         const struct directive *every = directive_use(period, "alertevery");
@@ -130,5 +134,5 @@ void mon_alerts(struct mon *m, struct directive *service, const char *about)
                         d->used = true;
                         take_period(m, d, about);
                 }
-        take_period(m, service, about); /* alerts without a period */
+        take_period(m, service, about); /* Import the alerts that are outside any period. */
 }

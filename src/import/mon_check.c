@@ -1,3 +1,4 @@
+/* Imports the monitors of mon's services as health checks. Called from mon.c. */
 #include "import/mon_inside.h"
 
 #include "base/text.h"
@@ -7,11 +8,11 @@
 #include <string.h>
 #include <unistd.h>
 
-/* mon's monitors that do what a check of haven does, when they are called without arguments of another kind.
- */
+/* The monitors that have a built-in equivalent in haven, provided that take_arguments() understands all of
+ * their arguments. */
 static const struct {
         const char *monitor, *kind;
-        const char *port; /* of a tcp check */
+        const char *port; /* default port of a tcp check */
 } monitors[] = {
         {"ping.monitor", "icmp", NULL},  {"fping.monitor", "icmp", NULL}, {"http.monitor", "http", NULL},
         {"phttp.monitor", "http", NULL}, {"tcp.monitor", "tcp", NULL},    {"telnet.monitor", "tcp", "23"},
@@ -39,7 +40,8 @@ const char *mon_program(struct mon *m, const char *kind, const char *name)
         return found ? found : arena_format(&m->im->arena, "/usr/lib/mon/%s/%s", kind, name);
 }
 
-/* Without a unit it is no time of mon's. */
+/* Converts a time such as "5m" to seconds, or returns 0 if it is invalid. mon requires a unit; a number
+ * without one is read as seconds here. */
 static int64_t seconds_of(const char *text)
 {
         char *end;
@@ -50,8 +52,8 @@ static int64_t seconds_of(const char *text)
         return (int64_t)(n * (*end == 'd' ? 86400 : *end == 'h' ? 3600 : *end == 'm' ? 60 : 1) + 0.5);
 }
 
-/* "-p PORT" and "-u PATH" of the monitors that have them; false: there is something else, which only it
- * knows. */
+/* Imports the monitor's options "-p PORT" and "-u PATH". Returns false if there are other arguments, or if a
+ * TCP check has no port. */
 static bool take_arguments(struct mon *m, struct item *check, const char *kind, const struct directive *d,
                            const char *port)
 {
@@ -137,7 +139,8 @@ bool mon_is_local(const struct directive *watch)
         return all;
 }
 
-/* freespace.monitor, which Debian's mon lacks: "PATH:KILOBYTES ..." that must be free on this machine. */
+/* Imports freespace.monitor, which Debian's mon does not include, as disk checks. Its arguments
+ * "PATH:KILOBYTES ..." give the space that must be free on this machine. */
 static bool draft_space(struct mon *m, struct item *service, const struct directive *d,
                         const struct directive *watch)
 {

@@ -1,12 +1,13 @@
+/* Converts mon's time periods, such as "wd {Mon-Fri} hr {7am-10pm}", to the `period` setting of an alert. */
 #include "import/mon_inside.h"
 
 #include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
 
-/* One scale of a period: which days, or hours, it names. */
+/* The set of weekdays, or of hours, that a period names. */
 struct scale {
-        unsigned bits; /* 0: nothing was said */
+        unsigned bits; /* one bit per day or hour; 0 if unrestricted */
         int count;
 };
 
@@ -15,7 +16,7 @@ static int day_of(const char *text)
         static const char days[] = "sumotuwethfrsa";
 
         if (isdigit((unsigned char)text[0]))
-                return (atoi(text) + 6) % 7; /* 1 is Sunday */
+                return (atoi(text) + 6) % 7; /* In mon, 1 is Sunday. */
         for (int i = 0; i < 7; i++)
                 if (strncasecmp(text, days + 2 * i, 2) == 0)
                         return i;
@@ -35,7 +36,7 @@ static int hour_of(const char *text)
         return (int)hour;
 }
 
-/* "Mon-Fri Sun" or "7am-10pm"; false: what is there is no such thing. */
+/* Parses ranges such as "Mon-Fri Sun" or "7am-10pm". Returns false if the text is invalid. */
 static bool take_ranges(char *text, int (*value_of)(const char *), struct scale *s)
 {
         char *save = NULL;
@@ -73,7 +74,8 @@ static void print_days(const struct scale *s, struct growing *to)
         }
 }
 
-/* Runs of hours, also over midnight; the last hour counts whole. */
+/* Writes the ranges of consecutive hours, which can span midnight. A range includes the whole of its last
+ * hour. */
 static void print_hours(const struct scale *s, struct growing *to)
 {
         if (s->bits == 0 || s->bits == 0xffffff)

@@ -1,3 +1,5 @@
+/* Parses mon.cf into a tree of directives for the mon importer, after expanding m4 macros if the file uses
+ * them. */
 #include "import/mon_inside.h"
 
 #include <ctype.h>
@@ -19,7 +21,8 @@ static bool wants_m4(const char *path, const char *text)
                strstr(text, "\ndefine(");
 }
 
-/* m4 may not run programs, nor work for ever; "#line" lines say where its output comes from. */
+/* Expands the file with m4. The macros that run programs or write files are disabled, and CPU time and memory
+ * are limited. The output has "#line" markers that give the original line numbers. */
 static char *run_m4(struct import *im, const char *path)
 {
         struct place at = {path, 0};
@@ -66,7 +69,7 @@ static bool is_in(const char *word, const char *const *words)
         return *words;
 }
 
-/* The block to which a line with this keyword belongs. */
+/* Returns the block to which a line with this keyword belongs. */
 static struct directive *block_for(struct directive *at, const char *keyword)
 {
         static const char *const outer[] = {"watch", "hostgroup", "view", "alias", NULL};
@@ -81,7 +84,7 @@ static struct directive *block_for(struct directive *at, const char *keyword)
 
         while (at->in && (!stop || strcmp(directive_word(at, 0), stop) != 0)) {
                 if (stop && strcmp(stop, "service") == 0 && strcmp(directive_word(at, 0), "watch") == 0)
-                        break; /* a variable of the watch */
+                        break; /* The line is a variable of the watch. */
                 if (stop && strcmp(stop, "period") == 0 && strcmp(directive_word(at, 0), "service") == 0)
                         break;
                 at = at->in;
@@ -92,7 +95,7 @@ static struct directive *block_for(struct directive *at, const char *keyword)
 struct parse {
         struct import *im;
         struct directive *root, *at;
-        struct directive *hosts; /* an open hostgroup, that goes on up to an empty line */
+        struct directive *hosts; /* the open hostgroup, which continues until a blank line */
         struct growing comment;
 };
 
@@ -160,7 +163,8 @@ static void take_line(struct parse *p, char *line, struct place at)
         }
 }
 
-/* "#line 7 "file"" of m4: the next line is line 7. */
+/* Handles an m4 marker such as `#line 7 "file"`, which means that the next line is line 7. Returns false for
+ * any other line. */
 static bool take_place(const char *line, struct place *at)
 {
         int number;
@@ -196,7 +200,7 @@ struct directive *mon_read(struct import *im, const char *path)
                 }
                 if (n == 0 && !joined.length) {
                         p.hosts = NULL;
-                        comment_take(&p.comment); /* an empty line parts it from what follows */
+                        comment_take(&p.comment); /* A blank line detaches the preceding comments. */
                         continue;
                 }
                 if (!joined.length)

@@ -1,3 +1,5 @@
+/* The main file of the Pacemaker importer. It collects the nodes and the units (resources that are placed
+ * together), drafts a group for each unit, and calls the other pacemaker_ files in the required order. */
 #include "import/pacemaker.h"
 
 #include "import/pacemaker_audit.h"
@@ -112,7 +114,8 @@ static void collect_nodes(struct pcm *p)
                p->at.file);
 }
 
-/* A unit is known by its own name, and by those of all that is in it. */
+/* Adds a resource to the unit, recursively for groups and clones. The unit can then be found by its own ID
+ * and by the ID of any resource in it. */
 static void add_member(struct pcm *p, struct pcm_unit *u, struct directive *e,
                        const struct pcm_member *parent, int depth)
 {
@@ -164,7 +167,8 @@ static void collect_units(struct pcm *p)
         for (struct directive *e = p->root; e; e = element_next(p->root, e))
                 if (element_is(e, "primitive") || element_is_set(e))
                         names_put(&p->resources, element_get(e, "id"), e);
-        /* what holds others first: crm writes the members before, and beside it */
+        /* Process containers first. In crm syntax, the members are defined before their container and at the
+         * same level. */
         static const char *const order[] = {"clone", "master", "bundle", "group", "primitive"};
         for (size_t i = 0; i < COUNT(order); i++)
                 for (struct directive *e = p->root; e; e = element_next(p->root, e))
@@ -218,8 +222,9 @@ static bool has_only_addresses(const struct item *group)
         return true;
 }
 
-/* Pacemaker fences a failed node before it recovers any resource. haven does that for all groups only with 'arbiter fence', and
- * otherwise for those with exclusive data. A majority is sufficient to protect an address. */
+/* Sets the group's protection against split brain. Pacemaker fences a failed node before it recovers any
+ * resource. haven does that for all groups only with 'arbiter fence', and otherwise only for groups with
+ * exclusive data. A majority is sufficient to protect an address. */
 static void draft_protection(struct pcm *p, const struct pcm_unit *u, bool data)
 {
         bool fence_arbiter = p->arbiter && strcmp(p->arbiter->title, "fence") == 0,
@@ -278,7 +283,7 @@ static void draft_group(struct pcm *p, struct pcm_unit *u)
         draft_protection(p, u, data);
 }
 
-/* Why the unit cannot become a group; NULL: it can. */
+/* Returns why the unit cannot become a group, or NULL if it can. */
 static const char *obstacle(const struct pcm_unit *u)
 {
         if (element_is(u->e, "bundle"))
@@ -340,7 +345,8 @@ static const struct reason reasons[] = {
         {NULL, NULL},
 };
 
-/* Behind the first: a corosync.conf, resource files of DRBD, sbd's file, and ha.cf. Returns the corosync.conf, or this machine's own. */
+/* Classifies the arguments after the first: a corosync.conf, DRBD resource files, sbd's configuration file,
+ * and ha.cf. Returns the path of the given corosync.conf, or else that of this machine's, or NULL. */
 static const char *take_words(struct pcm *p, int count, char *const *word)
 {
         const char *corosync = NULL;
@@ -365,7 +371,8 @@ static const char *take_words(struct pcm *p, int count, char *const *word)
         return corosync ? corosync : access(COROSYNC_CONF, R_OK) == 0 ? COROSYNC_CONF : NULL;
 }
 
-/* Excludes from the list of unknown keywords the containers, and the elements that the audit and pcm_report_options() cover. */
+/* Marks elements as used so that they are not reported as unknown keywords: the containers, and the elements
+ * that the audit and pcm_report_options() cover. */
 static void use_known_elements(struct pcm *p)
 {
         static const char *const containers[] = {"cib",   "configuration", "crm_config",
@@ -447,7 +454,7 @@ void import_pacemaker(struct import *im, int count, char *const *word)
                 remark(im, REMARK_WRITE, p.at, item_section(im, NULL, "group", "NAME"),
                        "add a group to the new configuration: the Pacemaker configuration defines no "
                        "resources");
-        pcm_audit(&p); /* before 'require' puts banned nodes back into the lists */
+        pcm_audit(&p); /* This must run before 'require' puts banned nodes back into the lists. */
         for (const struct pcm_unit *u = p.unit; u; u = u->next)
                 if (u->item && !u->user)
                         pcm_draft_conditions(&p, u);

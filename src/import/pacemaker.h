@@ -1,8 +1,8 @@
-/* pacemaker.h - a cluster information base (cib.xml), or what `crm configure show` prints, to a haven.conf.
- */
+/* Converts a Pacemaker configuration to a haven.conf (`haven import pacemaker`). The input is a cluster
+ * information base (cib.xml) or the output of `crm configure show`. */
 #pragma once
 
 #include "import/import.h"
 
-/* `word`: the file. */
+/* Runs the import. `word` names the file. */
 void import_pacemaker(struct import *im, int count, char *const *word);

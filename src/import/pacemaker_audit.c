@@ -1,4 +1,5 @@
-/* The audit of resources: each is in the draft with its own parameters, or is reported. */
+/* Audits the resources of a Pacemaker import: each resource must be in the draft with its own parameters, or
+ * else is reported. See pacemaker_audit.h. */
 #include "import/pacemaker_audit.h"
 
 #include "base/text.h"
@@ -72,7 +73,7 @@ static const struct audit_place *locate(struct audit *a, const char *id, int dep
         if (element_is(e, "primitive")) {
                 if (audit_find(a, e))
                         *place = *audit_find(a, e);
-                else /* a missing fence device matters to the audit of fencing alone */
+                else /* Missing fence devices are left to the fencing audit. */
                         place->missing = !element_is_stonith(e);
                 return place;
         }
@@ -97,7 +98,8 @@ const struct audit_place *audit_locate(struct audit *a, const char *id)
         return locate(a, id, 0);
 }
 
-/* haven writes the device of its DRBD resource in place of udev's links and of an alias. */
+/* Returns whether the draft's file system uses `device`. The importer replaces udev's links and aliases with
+ * the device of the DRBD resource. */
 static bool is_same_device(const struct audit_place *place, const char *device)
 {
         static const char link[] = "/dev/drbd/by-res/";
@@ -152,7 +154,8 @@ static void audit_parameters(const struct audit *a, struct directive *e, const s
         }
 }
 
-/* The resource is imported as an ordinary one, but it depends on a part of Pacemaker that haven does not replace. */
+/* Reports a resource that depends on a part of Pacemaker that haven does not replace, even if the resource
+ * itself was imported. */
 static void audit_scope(const struct audit *a, struct directive *e)
 {
         const char *type = element_get(e, "type"), *fstype = element_parameter(e, "fstype");

@@ -1,8 +1,9 @@
-/* pacemaker_audit.h - compares the finished draft with the input of a Pacemaker import.
+/* The audit, which compares the finished draft with the input of a Pacemaker import.
  *
- * The audit reads the elements of the input and the sections of the draft. It does not rely on what the translation believes it has
- * done: it ignores the `used` marks and the scores and links of the units, and uses pcm_explain() only to add to the report. Whatever
- * it cannot find in the draft is reported, as REMARK_UNSAFE if the loss makes the cluster less safe. */
+ * The audit reads the elements of the input and the sections of the draft. It is independent of the
+ * translation's own bookkeeping: it ignores the `used` marks and the units' scores and links, and uses the
+ * texts from pcm_explain() only in its report. Anything that it cannot find in the draft is reported, as
+ * REMARK_UNSAFE if the loss makes the cluster less safe. */
 #pragma once
 
 #include "import/pacemaker_inside.h"
@@ -10,33 +11,34 @@
 /* A group of the draft. */
 struct audit_group {
         const struct item *item;
-        struct audit_group
-                *unit; /* towards the representative of the groups that 'with' links; NULL: this one */
+        struct audit_group *unit; /* union-find parent among groups linked by 'with'; NULL for the root */
         unsigned visit;
 };
 
-/* Where a resource of the input, with all its members, is in the draft. */
+/* The position in the draft of an input resource and all of its members. */
 struct audit_place {
-        const struct item *section; /* of a primitive */
-        struct audit_group *group;  /* NULL: in none */
-        int first, last;            /* its positions in the group */
-        bool missing;               /* it, or one of its members, is not in the draft */
+        const struct item *section; /* the section of a primitive */
+        struct audit_group *group;  /* NULL if the resource is in no group */
+        int first, last;            /* range of positions in the group */
+        bool missing;               /* the resource or one of its members is not in the draft */
         bool promotable;
 };
 
 struct audit {
         const struct pcm *p;
         struct import *im;
-        struct names groups;  /* struct audit_group by title */
-        struct names origins; /* struct audit_place by the address of the primitive's element */
-        struct names places;  /* struct audit_place by id */
+        struct names groups;  /* maps titles to struct audit_group */
+        struct names origins; /* maps the address of a primitive's element to struct audit_place */
+        struct names places;  /* maps resource IDs to struct audit_place */
         unsigned visit;
 };
 
 void pcm_audit(const struct pcm *p);
 
-/* NULL: the primitive is not in the draft. */
+/* Returns the position of a primitive in the draft, or NULL if it is not in the draft. */
 const struct audit_place *audit_find(const struct audit *a, const struct directive *primitive);
+/* Returns the position of the resource, group or clone with this ID. Never returns NULL; `missing` is set
+ * instead. */
 const struct audit_place *audit_locate(struct audit *a, const char *id);
 /* Reports that `e` is not imported, with the translation's reason if there is one, and otherwise with `why`. */
 void audit_report(const struct audit *a, bool unsafe, const char *noun, const struct directive *e,

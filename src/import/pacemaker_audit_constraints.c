@@ -1,4 +1,5 @@
-/* The audit of constraints: the groups of the draft enforce each one, or it is reported. */
+/* Audits the constraints of a Pacemaker import: the groups of the draft must enforce each constraint, or else
+ * it is reported. See pacemaker_audit.h. */
 #include "import/pacemaker_audit.h"
 
 #include "base/text.h"
@@ -6,17 +7,17 @@
 #include <math.h>
 #include <string.h>
 
-#define TERMS_MAX 256 /* resources in one constraint; each pair of them is examined */
+#define TERMS_MAX 256 /* maximum resources per constraint; every pair is examined */
 
 /* A resource that a constraint names. */
 struct term {
-        const char *id, *qualifier;  /* its action or role */
-        const struct directive *set; /* NULL: the constraint has no sets */
+        const char *id, *qualifier;  /* `qualifier` is the action or role */
+        const struct directive *set; /* NULL if the constraint has no sets */
         int set_number;
         const struct audit_place *place;
 };
 
-/* What is lost of a constraint; a later value is worse. */
+/* The severity of what is lost from a constraint, in increasing order. */
 enum loss { LOSS_NONE, LOSS_HARMLESS, LOSS_UNSAFE };
 
 static const struct item_value *values(const struct audit_group *g, const char *word)
@@ -42,7 +43,8 @@ static struct audit_group *unit_of(struct audit_group *g)
         return root;
 }
 
-/* 'with' holds in both directions and is transitive, except for a group that runs everywhere. */
+/* Merges the groups that 'with' links. The setting is symmetric and transitive, except for a group that runs
+ * everywhere. */
 static void join_units(struct audit *a)
 {
         for (size_t i = 0; i < a->groups.size; i++) {
@@ -80,7 +82,7 @@ static bool starts_before(struct audit *a, const struct audit_place *first, cons
         return search_after(a, then->group, first->group, 0);
 }
 
-/* The number of nodes of `g` that `other` has as well, or that it lacks. */
+/* Returns the number of nodes of `g` that `other` also has (if `shared` is set) or lacks (if not). */
 static int count_nodes(const struct audit_group *g, const struct audit_group *other, bool shared)
 {
         int count = 0;
@@ -98,7 +100,8 @@ static bool order_holds(struct audit *a, const struct term *first, const struct 
                starts_before(a, (stops ? then : first)->place, (stops ? first : then)->place);
 }
 
-/* Whether the term means all instances of a resource that has several, of which a group represents only the promoted one. */
+/* Returns whether the term refers to the unpromoted instances of a promotable resource too. A haven group
+ * represents only the promoted instance. */
 static bool means_replicas(const struct term *t)
 {
         return t->place->promotable && !pcm_role_is_promoted(t->qualifier);
@@ -131,13 +134,14 @@ static bool apart_holds(const struct directive *e, const struct term *rsc, const
                 return true;
         if (with->place->promotable && pcm_role_is_unpromoted(with->qualifier) && !means_replicas(rsc) &&
             unit_of(g) == unit_of(other))
-                return true; /* it runs with the promoted instance */
+                return true; /* The resource runs with the promoted instance. */
         return !means_replicas(rsc) && !means_replicas(with) &&
                (item_has(g->item, "apart", other->item->title) ||
                 item_has(other->item, "apart", g->item->title));
 }
 
-/* Returns the number of terms, or more than TERMS_MAX. */
+/* Collects the constraint's resources in `term`. Returns their number, or more than TERMS_MAX if there are
+ * too many. */
 static size_t collect_terms(struct audit *a, const struct directive *e, struct term term[static TERMS_MAX])
 {
         bool order = element_is(e, "rsc_order");
@@ -178,7 +182,7 @@ static double score_of(const struct directive *e)
         return *score ? pcm_score(score) : INFINITY;
 }
 
-/* `x` precedes `y` in the constraint. */
+/* Audits one pair of resources, where `x` precedes `y` in the constraint. */
 static enum loss audit_pair(struct audit *a, const struct directive *e, const struct term *x,
                             const struct term *y, const char **ret_why)
 {
@@ -232,7 +236,7 @@ static void audit_relation(struct audit *a, const struct directive *e)
                         worst = loss > worst ? loss : worst;
                 }
         if (readable && count == 1 &&
-            term[0].place->missing) { /* a tag or a template, which stands for several resources */
+            term[0].place->missing) { /* probably a tag or a template for several resources */
                 why = "the constraint names a tag, a template or an unknown resource";
                 worst = isinf(score_of(e)) ? LOSS_UNSAFE : LOSS_HARMLESS;
         }
@@ -241,7 +245,8 @@ static void audit_relation(struct audit *a, const struct directive *e)
                              why);
 }
 
-/* `scored` is the constraint itself, or one of its rules. A ban holds if the node is not in the group's list. */
+/* Audits one score of a location constraint. `scored` is the constraint itself, or one of its rules. A ban is
+ * enforced if the node is not in the group's list. */
 static enum loss audit_score(const struct audit *a, const struct directive *e, const struct directive *scored,
                              const struct audit_place *place)
 {

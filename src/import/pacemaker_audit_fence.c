@@ -1,4 +1,5 @@
-/* The audit of fencing and quorum: the draft prevents split brain wherever the original did. */
+/* Audits the fencing and quorum of a Pacemaker import: the draft must prevent split brain wherever the
+ * original did. See pacemaker_audit.h. */
 #include "import/pacemaker_audit.h"
 
 #include "base/text.h"
@@ -11,7 +12,8 @@ static bool is_section(const struct item *i, const char *word)
         return i->word && strcmp(i->word, word) == 0;
 }
 
-/* Whether a section fences the node; with `id` one made from that device, and with `level` at that level. */
+/* Returns whether a fence section of the draft covers the node. If `id` or `level` is not NULL, the section
+ * must also come from that device or have that level. */
 static bool is_fenced(const struct audit *a, int node, const char *id, const char *level)
 {
         for (const struct item *f = a->im->root.first; f; f = f->next) {
@@ -25,7 +27,8 @@ static bool is_fenced(const struct audit *a, int node, const char *id, const cha
         return false;
 }
 
-/* Whether the resource is stopped by its own target-role, or by that of a group or clone that contains it. */
+/* Returns whether the resource is stopped by its own target-role, or by that of a group or clone that
+ * contains it. */
 static bool is_stopped(const struct audit *a, const struct directive *device)
 {
         const struct pcm_unit *u = names_find(&a->p->units, element_get(device, "id"));
@@ -51,7 +54,7 @@ static void audit_device(const struct audit *a, const struct directive *e, bool 
                         "the importer could not convert it; add a 'fence' section for it by hand");
 }
 
-/* Whether the topology has a level of a higher rank for the node. */
+/* Returns whether the topology has a level of a higher rank for the node. */
 static bool is_outranked(const struct audit *a, const struct directive *level, int node)
 {
         for (const struct directive *l = level->in->first; l; l = l->next)
@@ -60,7 +63,8 @@ static bool is_outranked(const struct audit *a, const struct directive *level, i
         return false;
 }
 
-/* A level that lacks one of its devices would count as a success too early, for example with one of two power supplies still on. */
+/* Verifies that the draft has every device of a fencing level. A level that lacks one of its devices would
+ * succeed too early, for example with one of two power supplies still on. */
 static void audit_level(const struct audit *a, const struct directive *level)
 {
         const char *index = element_get(level, "index"), *devices = element_get(level, "devices");
@@ -121,7 +125,7 @@ static bool is_self_fencing(const struct audit *a)
         return item_find(&a->im->root, "watchdog") && has_majority(a);
 }
 
-/* Whether the group can start elsewhere while its old node may still run it. */
+/* Returns whether the group can start elsewhere while its old node might still run it. */
 static bool starts_unfenced(const struct audit *a, const struct item *group)
 {
         bool only_addresses = true;
@@ -132,7 +136,8 @@ static bool starts_unfenced(const struct audit *a, const struct item *group)
                !(only_addresses && has_majority(a));
 }
 
-/* The original has fence devices in use. */
+/* Audits a configuration that used fencing: every node must be fenceable, and failover must wait for
+ * fencing. */
 static void audit_coverage(const struct audit *a)
 {
         const struct pcm *p = a->p;
@@ -157,7 +162,7 @@ static void audit_coverage(const struct audit *a)
                                g->title);
 }
 
-/* The original relies on quorum alone. */
+/* Audits a configuration that relied on quorum alone. */
 static void audit_quorum(const struct audit *a)
 {
         const struct pcm *p = a->p;

@@ -1,4 +1,5 @@
-/* Utilization becomes 'load' and 'capacity'. Priorities and anti-colocations decide which group gives way, and become 'priority'. */
+/* Imports Pacemaker's utilization attributes as 'load' and 'capacity'. Resource priorities and
+ * anti-colocations decide which group is displaced, and are imported as 'priority'. */
 #include "import/pacemaker_inside.h"
 
 #include <math.h>
@@ -29,7 +30,8 @@ static long long load_of(const struct pcm_unit *u, const char *name)
         return load;
 }
 
-/* The total load in relation to the smallest node. Up to 1, the attribute never limits placement. */
+/* Returns the total load divided by the capacity of the smallest node. An attribute with a value of at most 1
+ * never limits placement. */
 static double pressure(const struct pcm *p, const char *name)
 {
         double load = 0, least = INFINITY;
@@ -52,7 +54,8 @@ static bool is_in_range(const struct pcm *p, const char *name)
         return true;
 }
 
-/* haven has one measure of load, so it takes the scarcest. */
+/* Chooses the utilization attribute to import. haven supports only one measure of load, so the scarcest one
+ * is used. */
 static const char *choose_measure(const struct pcm *p)
 {
         struct names seen = {.arena = &p->im->arena};
@@ -101,7 +104,8 @@ static struct pcm_unit *group_of(struct pcm_unit *u)
         return u->user ? u->user : u;
 }
 
-/* Of two resources that must be apart, Pacemaker stops the one whose constraint names the other. */
+/* Sets the groups' priorities. Of two resources that must be apart, Pacemaker stops the one whose constraint
+ * names the other, so the other one gets a higher priority. */
 void pcm_draft_priorities(struct pcm *p)
 {
         bool raised = true;

@@ -1,4 +1,5 @@
-/* Order constraints become 'restart-with' or 'after', and colocation constraints 'with' and 'apart'. */
+/* Imports Pacemaker's order constraints as 'restart-with' or 'after', and its colocation constraints as
+ * 'with' or 'apart'. */
 #include "import/pacemaker_inside.h"
 
 #include <math.h>
@@ -6,11 +7,12 @@
 
 /* One resource of a constraint, with its action (order) or role (colocation). */
 struct side {
-        struct pcm_unit *unit; /* NULL: no resource has that name */
+        struct pcm_unit *unit; /* NULL if no resource has that name */
         const char *qualifier, *id;
 };
 
-/* Order: a starts before b. Colocation: a is placed relative to b. `scored` is the element that has the score. */
+/* Handles one pair of resources in a constraint. In an order, `a` starts before `b`. In a colocation, `a` is
+ * placed relative to `b`. `scored` is the element that has the score. */
 typedef void relation(struct pcm *p, const struct directive *e, const struct directive *scored, struct side a,
                       struct side b);
 
@@ -25,7 +27,8 @@ static double score_of(const struct directive *scored)
         return *element_get(scored, "score") ? pcm_score(element_get(scored, "score")) : INFINITY;
 }
 
-/* Each member of a sequential set depends on the one before it, or on all before it if they must be apart. */
+/* Visits the pairs within a sequential set. Each member depends on the previous one, or on all earlier ones
+ * if they must be apart. */
 static void pairs_within(struct pcm *p, const struct directive *e, const struct directive *set,
                          relation *on_pair)
 {
@@ -41,7 +44,8 @@ static void pairs_within(struct pcm *p, const struct directive *e, const struct 
         }
 }
 
-/* Between two sets, only the last and the first member of sequential ones are needed; the others follow from those. */
+/* Visits the pairs between a set and the next one. Of a sequential set, only the member at the boundary is
+ * needed, because the other pairs follow by transitivity. */
 static void pairs_between(struct pcm *p, const struct directive *e, const struct directive *set,
                           relation *on_pair)
 {
@@ -82,7 +86,7 @@ static void pairs(struct pcm *p, const struct directive *e, relation *on_pair)
         }
 }
 
-/* Why the order cannot be written as 'after'; NULL: it can. */
+/* Returns why the order cannot be written as 'after', or NULL if it can. */
 static const char *order_obstacle(const struct directive *e, struct side a, struct side b)
 {
         if (pcm_action_stops(a.qualifier) != pcm_action_stops(b.qualifier))
@@ -174,7 +178,7 @@ static bool are_two_groups(struct side a, struct side b)
         return a.unit && b.unit && a.unit->item && b.unit->item && a.unit->item != b.unit->item;
 }
 
-/* Why a mandatory order cannot be written as 'restart-with'; NULL: it can. */
+/* Returns why a mandatory order cannot be written as 'restart-with', or NULL if it can. */
 static const char *restart_obstacle(const struct pcm *p, struct side first, struct side then)
 {
         if (first.unit->promoted && strcasecmp(first.qualifier, "promote") != 0 &&
@@ -241,7 +245,8 @@ static void take_order(struct pcm *p, const struct directive *e, const struct di
                        element_get(e, "id"), then->title, first->title, why, then->title, first->title);
 }
 
-/* 'with' means the same node, the promoted instance, and both directions. Pacemaker's colocation can allow more than that. */
+/* Reports a colocation that allows more placements in Pacemaker than 'with' does. 'with' always requires the
+ * same node, refers to the promoted instance, and applies in both directions. */
 static void report_narrowing(struct pcm *p, const struct directive *e, struct side a, struct side b)
 {
         const char *why = NULL, *attribute = element_get(e, "node-attribute");

@@ -1,4 +1,5 @@
-/* corosync.conf: where the nodes are whom a CIB only names. */
+/* Reads the nodes' addresses from corosync.conf for the Pacemaker importer, because a CIB contains only their
+ * names. */
 #include "import/pacemaker_inside.h"
 
 #include <ctype.h>
@@ -16,7 +17,8 @@ static char *cut_blanks(char *text)
         return text;
 }
 
-/* An address, or a name that this machine knows; Debian's file as it is installed has a loopback address. */
+/* Stores a link address, given as an IP address or as a name that this machine can resolve. Loopback
+ * addresses, as in Debian's default file, are ignored. */
 static void take_address(struct import *im, struct corosync_node *node, unsigned link, const char *value)
 {
         const struct ip *known = machine_find(im, value);

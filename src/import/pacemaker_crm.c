@@ -1,3 +1,5 @@
+/* Parses the crm shell syntax (`crm configure show`) for the Pacemaker importer. The result is the same tree
+ * of elements as for an XML CIB. */
 #include "import/pacemaker_inside.h"
 
 #include <ctype.h>
@@ -8,7 +10,7 @@ struct crm {
         struct directive *root;
         struct place at;
         struct growing comment;
-        const char **word; /* of the line that is read */
+        const char **word; /* the words of the current line */
         size_t count;
 };
 
@@ -21,11 +23,11 @@ static struct directive *element(struct crm *c, struct directive *in, const char
         if (count)
                 memcpy(word + 1, attribute, count * sizeof(*word));
         struct directive *e = directive_new(c->im, in, c->at, count + 1, word);
-        e->comment = comment_take(&c->comment); /* the first one of a line is the whole of it */
+        e->comment = comment_take(&c->comment); /* The first element of a line gets its comment. */
         return e;
 }
 
-/* "NAME=VALUE" cut in two; false: it is no such word. */
+/* Splits "NAME=VALUE" into `pair`. Returns false if the word does not have that form. */
 static bool cut(struct crm *c, const char *word, const char *pair[static 2])
 {
         const char *equals = strchr(word, '=');
@@ -62,15 +64,15 @@ static const char *set_name(const char *section)
                                                      : "instance_attributes";
 }
 
-/* params A=B... meta A=B... op monitor interval=10s... */
+/* Parses the sections "params A=B... meta A=B... op monitor interval=10s...", beginning at word `w`. */
 static void take_sections(struct crm *c, struct directive *in, size_t w)
 {
         const char *pair[2], *section = "params";
 
         for (; w < c->count; w++) {
                 if (is_section(c->word[w])) {
-                        if (strcmp(c->word[w], "rule") ==
-                            0) { /* it restricts the section in which it stands */
+                        /* A rule restricts the section that contains it. */
+                        if (strcmp(c->word[w], "rule") == 0) {
                                 element(c, attributes(c, in, set_name(section)), "rule", 0, NULL);
                                 continue;
                         }
@@ -123,7 +125,7 @@ static void take_primitive(struct crm *c, const char *name)
         take_sections(c, element(c, c->root, name, 10, attribute), 3);
 }
 
-/* group ID MEMBER... meta ...; clone and ms have one member. */
+/* Parses "group ID MEMBER... meta ...". clone and ms have the same form with one member. */
 static void take_set(struct crm *c, const char *name)
 {
         const char *const id[] = {"id", c->word[1]};
@@ -147,7 +149,7 @@ static void take_bundle(struct crm *c)
                         element(c, e, "resource_ref", 2, (const char *const[]){"id", c->word[w + 1]});
 }
 
-/* The word without its final colon; NULL: it has none. */
+/* Returns word `w` without its final colon, or NULL if it does not end in one. */
 static const char *label_of(struct crm *c, size_t w)
 {
         size_t n = w < c->count ? strlen(c->word[w]) : 0;
@@ -155,7 +157,7 @@ static const char *label_of(struct crm *c, size_t w)
         return n && c->word[w][n - 1] == ':' ? arena_text(&c->im->arena, c->word[w], n - 1) : NULL;
 }
 
-/* The value of NAME=VALUE or $NAME=VALUE among the words from `w` to `end`, or "". */
+/* Returns the value of NAME=VALUE or $NAME=VALUE among the words from `w` to `end`, or "". */
 static const char *option_in(const struct crm *c, size_t w, size_t end, const char *name)
 {
         size_t n = strlen(name);
@@ -168,7 +170,7 @@ static const char *option_in(const struct crm *c, size_t w, size_t end, const ch
         return "";
 }
 
-/* The position of the first `word` from `w` on, or the end of the line. */
+/* Returns the index of the first `word` at or after `w`, or the number of words if there is none. */
 static size_t find_word(const struct crm *c, size_t w, const char *word)
 {
         while (w < c->count && strcmp(c->word[w], word) != 0)
@@ -176,7 +178,7 @@ static size_t find_word(const struct crm *c, size_t w, const char *word)
         return w;
 }
 
-/* Where the score stands, a word that ends in a colon; 0: nowhere. */
+/* Returns the index of the score, which is a word that ends in a colon, or 0 if there is none. */
 static size_t find_score(struct crm *c, size_t w, size_t end)
 {
         while (w < end && !label_of(c, w))
@@ -184,7 +186,7 @@ static size_t find_score(struct crm *c, size_t w, size_t end)
         return w < end ? w : 0;
 }
 
-/* [$role=ROLE] SCORE: EXPRESSION [and|or EXPRESSION]... */
+/* Parses "[$role=ROLE] SCORE: EXPRESSION [and|or EXPRESSION]...". */
 static void take_rule(struct crm *c, struct directive *location, size_t w, size_t end)
 {
         size_t s = find_score(c, w, end);
@@ -214,7 +216,7 @@ static void take_rule(struct crm *c, struct directive *location, size_t w, size_
         }
 }
 
-/* location ID RESOURCE [role=ROLE] SCORE: NODE, or rules in place of the score. */
+/* Parses "location ID RESOURCE [role=ROLE] SCORE: NODE", or the form with rules in place of the score. */
 static void take_location(struct crm *c)
 {
         size_t rule = find_word(c, 3, "rule"), end = rule < c->count ? rule : c->count,
@@ -240,7 +242,7 @@ static void take_location(struct crm *c)
         }
 }
 
-/* Whether the members of the set that begins with word `w`, a bracket, depend on each other. */
+/* Returns whether the members of the set that begins with the bracket in word `w` depend on each other. */
 static bool is_sequential(const struct crm *c, size_t w)
 {
         size_t end = w;
@@ -250,8 +252,9 @@ static bool is_sequential(const struct crm *c, size_t w)
         return strncmp(option_in(c, w, end < c->count ? end + 1 : end, "sequential"), "true", 4) == 0;
 }
 
-/* order ID SCORE: A[:ACTION] B..., colocation ID SCORE: A[:ROLE] B...; `qualifier` is "action" or "role". A set ends at a bracket, and
- * where the qualifier changes. Two resources alone are two sets, so that the first is colocated with the second. */
+/* Parses "order ID SCORE: A[:ACTION] B..." or "colocation ID SCORE: A[:ROLE] B...". `qualifier` is "action"
+ * or "role". A set ends at a bracket, and where the qualifier changes. A constraint with only two resources
+ * has two sets, so that the first is colocated with the second. */
 static void take_relation(struct crm *c, const char *name, const char *qualifier)
 {
         struct arena *a = &c->im->arena;
@@ -283,7 +286,7 @@ static void take_relation(struct crm *c, const char *name, const char *qualifier
                         word[n] == ':' ? arena_text(a, word + n + 1, strcspn(word + n + 1, ")]")) : "";
                 if (n && !strchr(word, '=')) {
                         if (resources == 2 && !*value && strcmp(qualifier, "action") == 0)
-                                value = action; /* then-action defaults to first-action */
+                                value = action; /* then-action defaults to first-action. */
                         if (!set || (resources == 2 && !bracket) || strcmp(value, action) != 0)
                                 set = element(c, e, "resource_set", 6,
                                               (const char *const[]){qualifier, value, "sequential",
@@ -301,7 +304,8 @@ static void take_relation(struct crm *c, const char *name, const char *qualifier
         }
 }
 
-/* fencing_topology [NODE:|pattern:REGEX|attr:NAME=VALUE] DEVICE[,DEVICE]... ...; each word of devices is a level. */
+/* Parses "fencing_topology [NODE:|pattern:REGEX|attr:NAME=VALUE] DEVICE[,DEVICE]... ...". Each list of
+ * devices is one level. */
 static void take_topology(struct crm *c)
 {
         struct directive *e = element(c, c->root, "fencing-topology", 0, NULL);
@@ -333,7 +337,7 @@ static void take_node(struct crm *c)
         const char *id = "";
         size_t w = 1;
 
-        /* "1: alpha" or "$id=1 alpha", also "alpha:normal" */
+        /* The forms are "1: alpha", "$id=1 alpha" and "alpha:normal". */
         for (; w < c->count &&
                (c->word[w][0] == '$' || c->word[w][strlen(c->word[w]) - (*c->word[w] != '\0')] == ':');
              w++) {
@@ -350,7 +354,7 @@ static void take_node(struct crm *c)
                 take_sections(c, e, w + 1);
 }
 
-/* Who has set up the cluster by a script has "sudo crm configure" before each line. */
+/* Skips the prefix "sudo crm configure", which each line has if the input is a setup script. */
 static void skip_shell(struct crm *c)
 {
         static const char *const words[] = {"sudo", "crm", "configure"};
@@ -364,7 +368,7 @@ static void skip_shell(struct crm *c)
 
 static void take_line(struct crm *c)
 {
-        const char *word = c->count < 2 ? "" : c->word[0]; /* nothing is said by a keyword alone */
+        const char *word = c->count < 2 ? "" : c->word[0]; /* A keyword without arguments defines nothing. */
 
         if (strcmp(word, "property") == 0 || strcmp(word, "rsc_defaults") == 0 ||
             strcmp(word, "op_defaults") == 0)
@@ -398,7 +402,7 @@ static void take_line(struct crm *c)
                 element(c, c->root, c->word[0], 0, NULL);
 }
 
-/* Words parted by blanks; quotes may begin within one. */
+/* Splits the line into space-separated words. A quote can begin inside a word. */
 static void split(struct crm *c, char *line)
 {
         c->word = arena_new(&c->im->arena, (strlen(line) / 2 + 2) * sizeof(*c->word));
@@ -467,7 +471,7 @@ bool pcm_read_crm(struct import *im, const char *path, char *text, struct direct
                 if (c.count)
                         take_line(&c);
                 else if (!*sign)
-                        comment_take(&c.comment); /* an empty line parts it from what follows */
+                        comment_take(&c.comment); /* A blank line detaches the preceding comments. */
         }
         return true;
 }

@@ -1,5 +1,6 @@
-/* DRBD under Pacemaker: a promoted clone of linbit:drbd, and beside it what uses the disk. With haven both stand in one
- * group. Which disk it is, DRBD's own files say. */
+/* Imports DRBD from a Pacemaker configuration. Pacemaker has a promotable clone of linbit:drbd and separate
+ * resources that use the disk, whereas haven has both in one group. The backing disk is read from DRBD's own
+ * resource files. */
 #include "import/pacemaker_inside.h"
 
 #include "base/text.h"
@@ -10,12 +11,12 @@
 
 #define WORDS 8
 
-/* What a resource's file says of it; NULL: nothing. */
+/* The settings from a DRBD resource file. A missing setting is NULL. */
 struct drbd_words {
         const char *disk, *device, *port, *meta;
-        const char *alias;  /* of "device ALIAS minor N" */
-        const char *volume; /* the first one, which alone is imported */
-        bool differs, more; /* another disk on another node; more than one */
+        const char *alias;  /* from "device ALIAS minor N" */
+        const char *volume; /* the first volume; no other is imported */
+        bool differs, more; /* the nodes have different disks; there are several volumes */
 };
 
 struct pcm_disk {
@@ -25,7 +26,7 @@ struct pcm_disk {
         struct drbd_words words;
 };
 
-/* A word, or "{", "}", ";"; NULL: the end. */
+/* Returns the next word or one of "{", "}" and ";", or NULL at the end. */
 static const char *next_word(struct import *im, const char **at)
 {
         const char *s = *at;
@@ -88,7 +89,8 @@ static void read_words(struct import *im, const char *text, const char *resource
         }
 }
 
-/* In the files that were named, or in the one of this machine that is called like it. */
+/* Reads the resource's settings from the files on the command line, or else from /etc/drbd.d/RESOURCE.res on
+ * this machine. */
 static void find_words(struct pcm *p, const char *resource, struct drbd_words *f)
 {
         const char *usual = arena_format(&p->im->arena, "/etc/drbd.d/%s.res", resource);
@@ -172,7 +174,8 @@ void pcm_draft_disk(struct pcm *p, const struct pcm_unit *u)
         tell(p, r, disk->e->at, disk->resource, f);
 }
 
-/* Whether `goal` is ordered after `from`, directly or not. A DRBD clone and the unit that has received its disk count as one. */
+/* Returns whether `goal` is ordered after `from`, directly or indirectly. A DRBD clone and the unit that has
+ * received its disk count as one. */
 static bool precedes(struct pcm *p, struct pcm_unit *from, const struct pcm_unit *goal, int depth)
 {
         from = from->user ? from->user : from;
@@ -192,8 +195,9 @@ static bool precedes(struct pcm *p, struct pcm_unit *from, const struct pcm_unit
         return false;
 }
 
-/* The disk becomes the first resource of the group, so nothing may have to start between the two, or before the disk. The
- * group also needs all nodes of the disk, and the same initial state. */
+/* Returns whether the disk of `clone` can be merged into the group of `u`. The disk becomes the group's first
+ * resource, so no other unit may be ordered between the clone and `u`, and `u` must not be ordered before the
+ * clone. The group must also have all nodes of the disk, and the same initial state. */
 static bool can_receive(struct pcm *p, struct pcm_unit *u, struct pcm_unit *clone)
 {
         if (!pcm_is_group(u) || !u->node_count || u->node_count != clone->node_count || u->disk ||
@@ -220,7 +224,8 @@ static bool mounts(const struct pcm_unit *u, const struct pcm_disk *disk)
         return false;
 }
 
-/* With `mounted`, only to a unit that names the device. */
+/* Assigns the clone's disk to the first suitable unit that is colocated with the clone. If `mounted` is set,
+ * the unit must also name the device. */
 static void assign_disk(struct pcm *p, struct pcm_unit *clone, bool mounted)
 {
         for (const struct pcm_link *l = clone->followers; l && !clone->user; l = l->next)

@@ -1,4 +1,5 @@
-/* The elements of a CIB, and the syntax of their values. */
+/* Accessors for the elements of a Pacemaker CIB, and parsers for the syntax of their values. Used by all
+ * files of the Pacemaker importer. */
 #include "import/pacemaker_inside.h"
 
 #include "base/text.h"
@@ -25,7 +26,7 @@ struct directive *element_next(const struct directive *root, struct directive *e
         return e == root ? NULL : e->next;
 }
 
-/* The set with the highest score counts, and of equals the first. */
+/* The set with the highest score takes precedence. Among sets with equal scores, the first one does. */
 const char *element_value(struct directive *resource, const char *in, const char *name)
 {
         const char *value = NULL;
@@ -86,7 +87,7 @@ bool element_is_drbd(const struct directive *e)
         return has(e, "type", "drbd") && (has(e, "provider", "linbit") || has(e, "provider", "heartbeat"));
 }
 
-/* `words` ends with NULL. */
+/* Returns whether `value` is in the NULL-terminated list `words`, ignoring case. */
 static bool is_one_of(const char *value, const char *const *words)
 {
         while (value && *words && strcasecmp(value, *words) != 0)
@@ -137,7 +138,7 @@ double pcm_score(const char *text)
         return atoi(text);
 }
 
-/* ISO 8601, without years and months: P1DT2H3M4S. */
+/* Converts an ISO 8601 duration without years and months, such as P1DT2H3M4S. `text` begins after the P. */
 static const char *iso_time(struct import *im, const char *text)
 {
         long long seconds = 0;
@@ -160,7 +161,7 @@ static const char *iso_time(struct import *im, const char *text)
         return seconds ? arena_format(&im->arena, "%llds", seconds) : NULL;
 }
 
-/* A number alone is seconds. */
+/* A number without a unit means seconds. */
 const char *pcm_time(struct import *im, const char *text)
 {
         if (!text)

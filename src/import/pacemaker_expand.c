@@ -1,16 +1,17 @@
-/* Rewrites the abbreviations of a CIB, so that the translation and the audit see each definition in full. Whatever cannot be expanded
- * stays as it is, and the audit reports it. */
+/* Expands the shorthand notations of a Pacemaker CIB, such as references and templates, so that the
+ * translation and the audit see each definition in full. Anything that cannot be expanded stays as it is, and
+ * the audit reports it. */
 #include "import/pacemaker_inside.h"
 
 #include <string.h>
 
 #define COPIES_MAX                                                                                           \
-        100000 /* elements in all; references to references could otherwise multiply without limit */
+        100000 /* total copied elements; nested references could otherwise multiply without limit */
 #define NESTING_MAX 16
 
 struct expansion {
         struct pcm *p;
-        struct names by_id; /* "ELEMENT ID" */
+        struct names by_id; /* elements, with the key "ELEMENT ID" */
         int budget;
 };
 
@@ -19,7 +20,8 @@ static struct directive *find(const struct expansion *x, const char *element, co
         return *id ? names_find(&x->by_id, arena_format(&x->p->im->arena, "%s %s", element, id)) : NULL;
 }
 
-/* element_get() returns the first value of a name, so the new one goes to the front. */
+/* Overrides an attribute. element_get() returns the first value of a name, so the new value is put at the
+ * front. */
 static void set_attribute(struct expansion *x, struct directive *e, const char *name, const char *value)
 {
         const char **word = arena_new(&x->p->im->arena, (e->count + 2) * sizeof(*word));
@@ -32,7 +34,8 @@ static void set_attribute(struct expansion *x, struct directive *e, const char *
         e->count += 2;
 }
 
-/* The budget is checked before an expansion and not during it, so that no copy is partial. */
+/* Copies an element with its children. The budget is checked before an expansion and not during it, so that
+ * no copy is partial. */
 static struct directive *copy(struct expansion *x, const struct directive *from, struct directive *in)
 {
         struct directive *e = directive_new(x->p->im, in, from->at, from->count, from->word);
@@ -43,7 +46,7 @@ static struct directive *copy(struct expansion *x, const struct directive *from,
         return e;
 }
 
-/* Whether a copy of `source` can go into `e` without making the tree endless or very deep. */
+/* Returns whether `source` can be copied into `e` without making the tree infinite or very deep. */
 static bool can_copy(const struct directive *source, const struct directive *e)
 {
         for (int depth = 0; e; e = e->in)
@@ -76,7 +79,8 @@ static bool has_operation(const struct directive *operations, const struct direc
         return false;
 }
 
-/* The resource's own values come first, and therefore take precedence. */
+/* Copies the template's definitions into the resource. The resource's own values come first, and therefore
+ * take precedence. */
 static void apply_template(struct expansion *x, struct directive *e)
 {
         static const char *const inherited[] = {"class", "provider", "type"};
@@ -99,7 +103,7 @@ static void apply_template(struct expansion *x, struct directive *e)
         }
 }
 
-/* The meta attribute 'container' implies a colocation and an order. */
+/* Adds the colocation and the order that the meta attribute 'container' implies. */
 static void add_container_constraints(struct expansion *x, struct directive *e)
 {
         const char *id = element_get(e, "id"), *container = element_value(e, "meta_attributes", "container");
@@ -131,7 +135,8 @@ void pcm_expand_definitions(struct pcm *p)
 
 /* --- location constraints for several resources --- */
 
-/* 1 or 0; -1: the constraint cannot be expanded. A pattern that matches a group or clone does not also count for its members. */
+/* Returns 1 if the constraint applies to the unit, 0 if not, or -1 if the constraint cannot be expanded. A
+ * pattern that matches a group or clone is not applied to its members again. */
 static int selects(const struct pcm *p, const struct directive *e, const struct pcm_unit *u)
 {
         const char *pattern = element_get(e, "rsc-pattern");
@@ -153,7 +158,8 @@ static int selects(const struct pcm *p, const struct directive *e, const struct 
         return found;
 }
 
-/* Appends a copy for each resource, and turns the original into an element that nothing reads. */
+/* Appends a copy of the constraint for each selected resource, and turns the original into an element that
+ * nothing reads. */
 static void expand_location(struct expansion *x, struct directive *e)
 {
         for (const struct pcm_unit *u = x->p->unit; u; u = u->next) {

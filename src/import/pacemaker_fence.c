@@ -1,4 +1,4 @@
-/* STONITH resources and the fencing topology become 'fence' sections. */
+/* Imports Pacemaker's STONITH resources and fencing topology as 'fence' sections, and chooses the arbiter. */
 #include "import/pacemaker_inside.h"
 
 #include "base/text.h"
@@ -14,15 +14,14 @@
 struct device {
         struct directive *e;
         const char *id, *agent;
-        bool replaced; /* external/ipmi of cluster-glue, which fence_ipmilan replaces */
-        bool plugin;   /* any other plugin of cluster-glue */
-        bool lists;    /* the device knows which nodes it controls */
-        const char
-                *plug[NODES_MAX];   /* the name of each node on the device; NULL: it cannot fence that node */
-        unsigned levels[NODES_MAX]; /* bit N: it is used at level N for that node */
+        bool replaced;               /* external/ipmi of cluster-glue, which fence_ipmilan replaces */
+        bool plugin;                 /* any other plugin of cluster-glue */
+        bool lists;                  /* the device knows which nodes it controls */
+        const char *plug[NODES_MAX]; /* each node's name on the device; NULL if the device cannot fence it */
+        unsigned levels[NODES_MAX];  /* per node: bit N is set if the device is used at level N */
 };
 
-/* `list` is separated by commas. */
+/* Returns whether `word` is in the comma-separated `list`. */
 static bool is_listed(const char *word, const char *list)
 {
         return text_has_word(list, word);
@@ -36,7 +35,7 @@ static bool never_switches_on(const char *agent)
                 "fence_scsi,fence_mpath,fence_brocade,fence_cisco_mds,fence_sanbox2,fence_ifmib,fence_mcdata,fence_vixel,fence_compute,fence_kdump");
 }
 
-/* haven's agent for the device; NULL: there is none, and the reason has been recorded. */
+/* Returns haven's fence agent for the device. Returns NULL, after recording the reason, if there is none. */
 static const char *find_agent(struct pcm *p, const struct directive *e)
 {
         const char *type = element_get(e, "type"), *plugin = arena_format(&p->im->arena, "stonith:%s", type);
@@ -72,9 +71,9 @@ static const char *find_agent(struct pcm *p, const struct directive *e)
         return NULL;
 }
 
-/* --- which nodes it fences --- */
+/* --- the nodes that a device fences --- */
 
-/* A list of NODE, or a map of NODE:PLUG. */
+/* Parses a list of node names, or a list of NODE:PLUG pairs if `map` is set. */
 static void take_hosts(struct pcm *p, struct device *d, const char *text, bool map)
 {
         char *copy = arena_format(&p->im->arena, "%s", text ? text : ""), *save = NULL;
@@ -95,7 +94,8 @@ static void take_hosts(struct pcm *p, struct device *d, const char *text, bool m
         }
 }
 
-/* The levels at which the topology uses the device for the node. `ret_defined`: the node has a topology. */
+/* Returns a bit mask of the levels at which the topology uses the device for the node. Sets `ret_defined` if
+ * the node has a topology. */
 static unsigned topology_levels(struct pcm *p, const struct device *d, int node, bool *ret_defined)
 {
         unsigned levels = 0;
@@ -132,8 +132,9 @@ static void collect_levels(struct pcm *p)
                         l->applies[n] &= pcm_level_rank(l->e) == rank[n];
 }
 
-/* Whether the agent selects the machine by name, and fails for a name that it does not know. Pacemaker asks such a device for its
- * list of machines. An agent for a single BMC ignores the name, and would power off the wrong node. */
+/* Returns whether the agent selects the machine by name, and fails for a name that it does not know.
+ * Pacemaker asks such a device for its list of machines. An agent for a single BMC ignores the name, and
+ * would power off the wrong node. */
 static bool selects_by_name(const struct device *d)
 {
         return is_listed(
@@ -145,7 +146,8 @@ static bool selects_by_name(const struct device *d)
                !element_parameter(d->e, "missing_as_off");
 }
 
-/* Without a list, Pacemaker asks the device. haven does so too if the agent is known to have a list. Returns whether the nodes are known. */
+/* Determines the nodes that the device fences, and returns whether they are known. Without a host list,
+ * Pacemaker asks the device. haven does so too if the agent is known to provide a list. */
 static bool find_targets(struct pcm *p, struct device *d, const struct pcm_unit *u)
 {
         const char *list = element_parameter(d->e, "pcmk_host_list"),
@@ -180,7 +182,8 @@ static bool find_targets(struct pcm *p, struct device *d, const struct pcm_unit 
         return false;
 }
 
-/* Without a topology, Pacemaker tries one device after the other, whereas all devices of one haven level must succeed. */
+/* Assigns the device's level for each node. Without a topology, Pacemaker tries one device after another,
+ * whereas all devices of one haven level must succeed. Each device then gets a level of its own. */
 static void assign_levels(struct pcm *p, struct device *d, int last_level[static NODES_MAX])
 {
         for (int n = 0; n < p->node_count; n++) {
@@ -198,9 +201,10 @@ static void assign_levels(struct pcm *p, struct device *d, int last_level[static
         }
 }
 
-/* --- its parameters --- */
+/* --- device parameters --- */
 
-/* For these agents, haven's plug is the reservation key. Pacemaker's plug for fence_scsi is a node of corosync, which haven lacks. */
+/* Returns whether the device's plug must not be imported. For fence_scsi and fence_mpath, haven's plug is the
+ * reservation key. Pacemaker's plug for fence_scsi is a corosync node, which haven does not have. */
 static bool plug_is_no_key(const struct pcm *p, const struct device *d, int node)
 {
         return strcmp(d->agent, "fence_scsi") == 0 ||
@@ -208,7 +212,8 @@ static bool plug_is_no_key(const struct pcm *p, const struct device *d, int node
                 (element_parameter(d->e, "key") || strcmp(d->plug[node], p->uname[node]) == 0));
 }
 
-/* Pacemaker passes the node as the agent's plug, unless the plug is fixed or pcmk_host_argument says otherwise. */
+/* Adds the node's plug. Pacemaker passes the node as the agent's plug, unless the plug is fixed or
+ * pcmk_host_argument says otherwise. */
 static void draft_plug(struct pcm *p, struct item *f, const struct device *d, int node)
 {
         const char *argument = element_parameter(d->e, "pcmk_host_argument");
@@ -283,7 +288,7 @@ static void draft_option(struct pcm *p, struct item *f, const struct device *d, 
         item_add(im, f, "option", arena_format(&im->arena, "%s=%s", name, value));
 }
 
-/* A parameter of the plug-in external/ipmi in the words of fence_ipmilan. */
+/* Translates a parameter of the plug-in external/ipmi to its equivalent for fence_ipmilan. */
 static void draft_ipmi_option(struct pcm *p, struct item *f, const struct device *d, struct place at,
                               const char *name, const char *value)
 {
@@ -328,7 +333,7 @@ static void draft_parameter(struct pcm *p, struct item *f, const struct device *
                 draft_option(p, f, d, pair->at, name, value);
 }
 
-/* Returns whether the node stays cut off after fencing. */
+/* Imports the device's unfencing behavior. Returns whether the node must stay cut off after fencing. */
 static bool draft_unfencing(struct pcm *p, struct item *f, const struct device *d, const struct pcm_member *m)
 {
         const char *provides = pcm_meta(p, m, "provides");
@@ -366,7 +371,8 @@ static void draft_action(struct pcm *p, struct item *f, const struct device *d, 
         if (off)
                 item_set(p->im, f, "action", "off");
         if (is_listed(d->agent,
-                      "fence_kdump,fence_heuristics_ping,fence_ovh")) /* these have no status action */
+                      /* These agents have no status action. */
+                      "fence_kdump,fence_heuristics_ping,fence_ovh"))
                 item_set(p->im, f, "confirm", "no");
         timeout = timeout ? timeout : element_parameter(d->e, "pcmk_reboot_timeout");
         timeout = pcm_time(p->im, timeout ? timeout : pcm_fencing_property(p, "timeout"));
@@ -374,7 +380,7 @@ static void draft_action(struct pcm *p, struct item *f, const struct device *d, 
                 item_set(p->im, f, "timeout", "%s", timeout);
 }
 
-/* One section, for the nodes whose bits are set; none if they are unknown. */
+/* Adds one fence section for the nodes in the bit mask `nodes`, which is 0 if the nodes are unknown. */
 static void draft_section(struct pcm *p, const struct device *d, const struct pcm_member *m, int level,
                           unsigned nodes)
 {
@@ -412,7 +418,8 @@ static void draft_section(struct pcm *p, const struct device *d, const struct pc
                         draft_parameter(p, f, d, pair);
 }
 
-/* A section has one level and one set of options, so a device may need several. */
+/* Adds the device's fence sections. A section has one level and one set of options, so a device can need
+ * several. */
 static void draft_sections(struct pcm *p, const struct device *d, const struct pcm_member *m)
 {
         const char *argument = element_parameter(d->e, "pcmk_host_argument");
@@ -464,7 +471,8 @@ static void draft_device(struct pcm *p, const struct pcm_unit *u, const struct p
         }
 }
 
-/* Pacemaker stops both halves of an even split. haven's default is to run groups in both, and to fence for those with data. */
+/* Adds 'arbiter majority' if the cluster can split into equal halves. Pacemaker stops both halves. By
+ * default, haven would run groups in both, and use fencing for the groups with data. */
 static void draft_majority(struct pcm *p)
 {
         const char *policy = pcm_property(p, "no-quorum-policy");

@@ -1,8 +1,9 @@
-/* pacemaker_inside.h - what the parts of the Pacemaker import share, and no one else.
+/* Declarations shared by the files of the Pacemaker importer. Private to that importer.
  *
- * Both forms of the file become one tree of elements, as the XML has them: the directive's first word is the
- * element's name, after it come its attributes, name and value in turn. What crm writes beside each other and
- * XML within each other is referred to by a "resource_ref". */
+ * Both input formats, XML and crm syntax, are parsed into the same tree of elements, which follows the XML
+ * structure. An element is a directive whose first word is the element's name; the remaining words are
+ * alternating attribute names and values. XML nests the members of a group or clone inside it. crm syntax
+ * defines them separately, so the container refers to them with "resource_ref" elements. */
 #pragma once
 
 #include "config/config.h"
@@ -10,16 +11,17 @@
 
 #define PCM_INFINITY 1000000 /* the score that Pacemaker treats as infinite */
 
-/* The value of an attribute, or "". */
+/* Returns the value of an attribute, or "" if it is not set. `e` can be NULL. */
 const char *element_get(const struct directive *e, const char *name);
-/* The next element in the order of the file, without what is in "status"; NULL at the end. */
+/* Returns the next element in file order, skipping the contents of "status", or NULL at the end of `root`. */
 struct directive *element_next(const struct directive *root, struct directive *e);
-/* The value of a parameter (`in` "instance_attributes") or meta attribute ("meta_attributes"), or NULL. */
+/* Returns the value of a parameter (if `in` is "instance_attributes") or of a meta attribute
+ * ("meta_attributes"), or NULL. */
 const char *element_value(struct directive *resource, const char *in, const char *name);
 const char *element_parameter(struct directive *resource, const char *name);
 bool element_has_rule(const struct directive *set);
 bool element_is(const struct directive *e, const char *name);
-/* A group, a clone or a bundle. */
+/* Returns whether the element is a group, a clone or a bundle. */
 bool element_is_set(const struct directive *e);
 bool element_is_stonith(const struct directive *e);
 bool element_is_sensor(struct directive *e); /* see pacemaker_sensor.c */
@@ -27,32 +29,33 @@ bool element_is_sbd(const struct directive *e);
 bool element_is_remote(const struct directive *e);
 bool element_is_drbd(const struct directive *e);
 
-/* Values in Pacemaker's syntax. */
-bool pcm_is_true(const char *value); /* both are false for NULL */
+/* Parsers for values in Pacemaker's syntax. */
+bool pcm_is_true(const char *value); /* this and pcm_is_false() return false for NULL */
 bool pcm_is_false(const char *value);
 double pcm_score(const char *text);
-/* The duration in haven's syntax; NULL: it is zero or invalid. */
+/* Converts a duration to haven's syntax. Returns NULL if it is NULL, zero or invalid. */
 const char *pcm_time(struct import *im, const char *text);
 bool pcm_role_is_promoted(const char *role);
 bool pcm_role_is_unpromoted(const char *role);
-/* Whether the action of an order constraint is stop or demote. */
+/* Returns whether the action of an order constraint is stop or demote. */
 bool pcm_action_stops(const char *action);
-/* Old CIBs keep some meta attributes among the parameters of the agent. */
+/* Returns whether `name` is a meta attribute that old CIBs keep among the agent's parameters. */
 bool pcm_is_legacy_meta(const char *name);
 
-/* Both return false when the file is not of that form, or could not be read, which is remarked. */
+/* These two functions parse `text` into `root`. They return false, after adding a remark, if the text is not
+ * in their format or cannot be parsed. */
 bool pcm_read_xml(struct import *im, const char *path, const char *text, struct directive *root);
 bool pcm_read_crm(struct import *im, const char *path, char *text, struct directive *root);
 
 struct corosync_node {
         struct place at;
-        const char *name, *id;          /* NULL: not said */
-        const char *address[LINKS_MAX]; /* NULL: none, or one that says nothing to other machines */
+        const char *name, *id;          /* NULL if not set */
+        const char *address[LINKS_MAX]; /* NULL if missing, or unusable for other machines */
         struct corosync_node *next;
 };
 
-/* The nodes of a corosync.conf; NULL: it has none, or could not be read, which is remarked. `ret_device` is set
- * to the place of a quorum device, if there is one. */
+/* Returns the nodes of a corosync.conf. Returns NULL if there are none, or, after adding a remark, if the
+ * file cannot be read. `ret_device` is set to the location of the quorum device, if there is one. */
 struct corosync_node *pcm_read_corosync(struct import *im, const char *path, struct place *ret_device);
 
 /* A resource of a unit, with the group or clone from which it inherits meta attributes. */
@@ -66,8 +69,8 @@ struct pcm_member {
 struct pcm_colocation {
         struct pcm_unit *dependent, *primary;
         double score;
-        bool of_promoted;             /* it applies only to the promoted instance of the dependent */
-        bool on_promoted, on_replica; /* it refers only to those instances of the primary */
+        bool of_promoted;             /* applies only to the dependent's promoted instance */
+        bool on_promoted, on_replica; /* refers only to the primary's promoted, or unpromoted, instances */
         struct pcm_colocation *next_primary, *next_dependent;
 };
 
@@ -75,69 +78,74 @@ struct pcm_colocation {
 struct pcm_condition {
         const char *text;
         bool required;
-        unsigned met; /* bit N: node N meets it */
+        unsigned met; /* bit N is set if node N meets the condition */
         struct pcm_condition *next;
 };
 
-/* What is placed as one: a primitive, a group, or clones of one of them. */
+/* A unit is a set of resources that is placed as a whole: a primitive, a group, or a clone of either. */
 struct pcm_unit {
         const char *id;
         struct directive *e;
-        struct pcm_member *member, **member_end; /* its primitives, in order */
-        bool everywhere, promoted;               /* promoted: a copy on each node, of which one is */
-        int position;                            /* among the units, in the order of the file */
-        int size;                                /* primitives that are not stopped */
-        bool stopped, unmanaged;                 /* stopped: all of it; unmanaged: any part */
-        bool blocked, stranded; /* it needs a unit that does not start; stranded: through a colocation */
-        int copies;             /* of a clone: the maximum number of instances */
+        struct pcm_member *member, **member_end; /* the unit's primitives, in order */
+        /* `everywhere` marks a plain clone with several instances, and `promoted` a promotable clone. */
+        bool everywhere, promoted;
+        int position;            /* index among the units in file order */
+        int size;                /* number of primitives that are not stopped */
+        bool stopped, unmanaged; /* all members are stopped; some member is unmanaged */
+        /* `blocked` means that the unit depends on a unit that does not start. `stranded` means that this
+         * dependency is a colocation. */
+        bool blocked, stranded;
+        int copies; /* maximum number of instances of a clone */
         double stickiness, priority;
         long long load;
         double score[NODES_MAX];
-        unsigned barred; /* bit N: something other than a condition bans it from node N */
+        unsigned barred; /* bit N: banned from node N by something other than a condition */
         struct pcm_condition *condition;
         struct pcm_colocation *primaries, *dependents;
         int node[NODES_MAX], node_count; /* the group's list of nodes */
         bool sticky;                     /* a dependent resource has stickiness */
         bool tied;                       /* some of its nodes have equal scores */
-        bool stays;                      /* stickiness keeps it from returning to its first node */
-        const char *deviation;           /* what Pacemaker does that the list cannot express; NULL: nothing */
-        int precedence;                  /* haven's priority */
-        bool located;                    /* a location constraint may refer to it */
-        bool placed[NODES_MAX];          /* a location names the node, perhaps with a score of 0 */
-        struct item *item;               /* the group; NULL: it is none, but a check or a fence */
-        struct pcm_disk *disk;           /* the DRBD resource that is written into its group; NULL: none */
-        struct pcm_unit *user; /* of a DRBD clone: the unit that has received its disk; NULL: none */
+        bool stays;                      /* stickiness prevents a return to the first node */
+        const char *deviation;           /* Pacemaker behavior that the node list cannot express, or NULL */
+        int precedence;                  /* the group's 'priority' in haven */
+        bool located;                    /* a location constraint might refer to the unit */
+        bool placed[NODES_MAX];          /* a location names the node, possibly with score 0 */
+        struct item *item;               /* the group; NULL if the unit becomes none, as for fence devices */
+        struct pcm_disk *disk;           /* the DRBD resource in the unit's group, or NULL */
+        struct pcm_unit *user;           /* for a DRBD clone: the unit that received its disk, or NULL */
         struct pcm_link {
                 struct pcm_unit *to;
                 struct pcm_link *next;
-        } * later, *needs;                 /* ordered after it; before it by a mandatory order */
-        struct pcm_link *with, *followers; /* its mandatory colocations; those that name it */
-        unsigned visit;                    /* the last search that reached it */
+        } * later, *needs; /* units ordered after this one; units that must start before it */
+        /* Mandatory colocations: the units that this one must run with, and the units that must run with this
+         * one. */
+        struct pcm_link *with, *followers;
+        unsigned visit; /* ID of the last search that reached the unit */
         struct pcm_unit *next;
 };
 
 struct pcm {
         struct import *im;
-        struct place at; /* the file */
+        struct place at; /* the input file */
         struct directive *root;
         const struct corosync_node *corosync;
-        struct place quorum_device; /* without a file: there is none */
+        struct place quorum_device; /* `file` is NULL if there is none */
         int node_count;
-        const char *uname[NODES_MAX], *node[NODES_MAX]; /* Pacemaker's name, and haven's */
+        const char *uname[NODES_MAX], *node[NODES_MAX]; /* node names in Pacemaker and in haven */
         struct item *node_item[NODES_MAX];
-        struct directive *node_element[NODES_MAX]; /* NULL: the node is only in corosync.conf */
+        struct directive *node_element[NODES_MAX]; /* NULL if the node is only in corosync.conf */
         unsigned standby;                          /* bit N: node N is in standby */
         struct names sensors;       /* the healthy value of each attribute that a sensor sets */
-        int check_count;            /* of each node */
-        const char *heartbeat_file; /* ha.cf; NULL: not known */
-        const char *ping_hosts;     /* of ha.cf */
+        int check_count;            /* number of checks added to each node */
+        const char *heartbeat_file; /* path of ha.cf, or NULL */
+        const char *ping_hosts;     /* the ping targets in ha.cf */
         struct names attributes;    /* the node attributes that are in the draft */
         enum { PCM_DEFAULT, PCM_UTILIZATION, PCM_BALANCED, PCM_MINIMAL } strategy;
-        const char *measure; /* the utilization attribute that became 'load'; NULL: none */
+        const char *measure; /* the utilization attribute that became 'load', or NULL */
         long long capacity[NODES_MAX];
-        struct names resources;    /* element by id */
-        struct names said;         /* what groups say of each other already */
-        struct names units;        /* unit by the id of each resource in it */
+        struct names resources;    /* resource elements, indexed by ID */
+        struct names said;         /* relations between groups that are already in the draft */
+        struct names units;        /* maps the ID of each resource to its unit */
         struct names explanations; /* see pcm_explain() */
         struct names *options;     /* cache of cluster properties and resource defaults */
         struct pcm_unit *unit;
@@ -145,36 +153,38 @@ struct pcm {
                 const struct directive *e;
                 bool applies[NODES_MAX];
                 struct pcm_level *next;
-        } * level; /* of the fencing topology */
+        } * level; /* the levels of the fencing topology */
         unsigned visit;
         bool fences;          /* at least one fence device was written */
-        unsigned fenceable;   /* bit N: one of them fences node N */
-        bool unfences;        /* one of them has unfence = yes */
+        unsigned fenceable;   /* bit N: a fence device covers node N */
+        bool unfences;        /* a fence device has unfence = yes */
         bool watchdog;        /* a watchdog section was written */
-        struct item *arbiter; /* NULL: none was written */
-        const char *sbd_file; /* NULL: not known */
-        bool opt_in;          /* a resource runs where a location says so, and nowhere else */
-        int drbd_files;       /* resource files of DRBD */
+        struct item *arbiter; /* the arbiter section, or NULL */
+        const char *sbd_file; /* path of sbd's configuration file, or NULL */
+        bool opt_in;          /* resources run only where a location constraint allows it */
+        int drbd_files;       /* number of DRBD resource files */
         char *const *drbd_file;
 };
 
 /* pacemaker.c */
 int pcm_find_node(const struct pcm *p, const char *uname);
-/* Whether the unit has a resource for a group, and not only fence devices, sensors and remote nodes. */
+/* Returns whether the unit has a resource that belongs in a group, and not only fence devices, sensors and
+ * remote nodes. */
 bool pcm_is_group(const struct pcm_unit *u);
 /* Records why an element was not translated. The audit decides whether that is a loss, and reports it. */
 void pcm_explain(struct pcm *p, const struct directive *e, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
-/* NULL: none was recorded. */
+/* Returns the reason that pcm_explain() recorded for the element, or NULL. */
 const char *pcm_explanation(const struct pcm *p, const struct directive *e);
 /* Adds a setting to a group, or a value to its list, before the group's resources. */
 void pcm_group_set(struct pcm *p, struct item *group, const char *word, const char *value, bool list);
 
 /* pacemaker_options.c: cluster properties and meta attributes. Lookups return NULL if the option is not set. */
 const char *pcm_property(const struct pcm *p, const char *name);
-/* The property fencing-NAME, or stonith-NAME as it used to be called. */
+/* Returns the property fencing-NAME, or else stonith-NAME, its name in older Pacemaker releases. */
 const char *pcm_fencing_property(const struct pcm *p, const char *name);
-/* The value that applies to the member: its own, an inherited one, or that of rsc_defaults. */
+/* Returns the meta attribute that applies to the member: its own, an inherited one, or that of
+ * rsc_defaults. */
 const char *pcm_meta(const struct pcm *p, const struct pcm_member *m, const char *name);
 const char *pcm_operation_default(const struct pcm *p, const char *name);
 void pcm_read_options(const struct pcm *p, struct pcm_unit *u);
@@ -182,44 +192,47 @@ void pcm_draft_options(struct pcm *p, struct pcm_unit *u);
 void pcm_report_options(struct pcm *p);
 
 /* pacemaker_expand.c */
-void pcm_expand_definitions(struct pcm *p); /* id-ref, templates and containers */
-void pcm_expand_locations(struct pcm *p);   /* patterns and sets; requires the units */
+void pcm_expand_definitions(struct pcm *p); /* expands id-ref, templates and containers */
+void pcm_expand_locations(struct pcm *p);   /* expands patterns and sets; requires the units */
 
 /* pacemaker_rule.c. The tests return 1 or 0, or -1 if the result cannot be known from the configuration. */
 int pcm_rule_matches(const struct pcm *p, const struct directive *rule, int node, double *ret_score);
 bool pcm_rule_tests_sensor(const struct pcm *p, struct directive *rule);
 int pcm_pattern_matches(const char *pattern, const char *text);
 int pcm_level_matches(const struct pcm *p, const struct directive *level, int node);
-/* A node uses only its fencing levels of the highest rank: those for its name, then for a pattern, then for an attribute. */
+/* Returns the rank of a fencing level. A node uses only its levels of the highest rank. Levels for its name
+ * rank highest, then those for a pattern, and then those for an attribute. */
 int pcm_level_rank(const struct directive *level);
-/* The rule, or its opposite, as a condition of haven.conf; NULL: there is no such condition. */
+/* Converts the rule, or its negation, to a condition of haven.conf. Returns NULL if no condition can express
+ * it. */
 const char *pcm_rule_condition(const struct pcm *p, const struct directive *rule, bool negated);
 /* Adds the condition to the group's setting `word`, and its attribute to the nodes. */
 void pcm_draft_condition(struct pcm *p, struct item *group, const char *word, const char *condition);
 
 /* pacemaker_sensor.c */
-void pcm_collect_sensors(struct pcm *p); /* before rules are evaluated */
+void pcm_collect_sensors(struct pcm *p); /* call before rules are evaluated */
 void pcm_draft_sensor(struct pcm *p, struct directive *e);
 
 /* pacemaker_state.c */
 void pcm_read_states(struct pcm *p);
 void pcm_block_dependents(struct pcm *p);                      /* requires pcm_locations() */
-void pcm_draft_state(struct pcm *p, const struct pcm_unit *u); /* when all units are drafted */
+void pcm_draft_state(struct pcm *p, const struct pcm_unit *u); /* call after all units are drafted */
 
-/* pacemaker_schedule.c: the node lists of all units; requires pcm_locations(). */
+/* pacemaker_schedule.c: computes the node lists of all units. Requires pcm_locations(). */
 void pcm_schedule(struct pcm *p);
 
 /* pacemaker_capacity.c */
-void pcm_capacities(struct pcm *p); /* before pcm_locations() */
+void pcm_capacities(struct pcm *p); /* call before pcm_locations() */
 void pcm_draft_load(struct pcm *p, const struct pcm_unit *u);
 void pcm_draft_priorities(struct pcm *p); /* requires pcm_constraints() */
 void pcm_report_utilization(struct pcm *p, const struct directive *pair, const char *id);
 
 /* pacemaker_operation.c */
-/* The operation's own value, or that of op_defaults, or "". */
+/* Returns the operation's own value of the option, or else that of op_defaults, or "". */
 const char *pcm_operation_option(const struct pcm *p, struct directive *op, const char *name);
 void pcm_draft_operations(struct pcm *p, struct item *r, struct directive *e);
-/* Returns whether the unit's resource is migrated live, which makes its data exclusive. */
+/* Imports allow-migrate. Returns whether the unit's resource uses live migration, which makes its data
+ * exclusive. */
 bool pcm_draft_migration(struct pcm *p, const struct pcm_unit *u);
 void pcm_draft_failure(struct pcm *p, const struct pcm_unit *u);
 
@@ -228,26 +241,26 @@ void pcm_draft_watchdog(struct pcm *p);
 void pcm_draft_pill(struct pcm *p, struct item *fence, struct directive *e);
 
 /* pacemaker_location.c */
-void pcm_locations(struct pcm *p); /* the scores of all units; requires pcm_link_units() */
+void pcm_locations(struct pcm *p); /* computes all scores; requires pcm_link_units() */
 void pcm_draft_nodes(struct pcm *p, const struct pcm_unit *u);
-/* Whether `id` names a member of the unit other than the first. */
+/* Returns whether `id` names a member of the unit other than the first. */
 bool pcm_is_later_member(const struct pcm_unit *u, const char *id);
 void pcm_report_ties(struct pcm *p);
 void pcm_draft_conditions(struct pcm *p, const struct pcm_unit *u);
 
 /* pacemaker_constraints.c */
-void pcm_link_units(struct pcm *p);  /* before the units are drafted */
-void pcm_constraints(struct pcm *p); /* afterwards */
+void pcm_link_units(struct pcm *p);  /* call before the units are drafted */
+void pcm_constraints(struct pcm *p); /* call after the units are drafted */
 
 /* pacemaker_resource.c */
 void pcm_resource(struct pcm *p, const struct pcm_unit *u, struct directive *e, bool *ret_data);
 
-/* pacemaker_fence.c: all fence devices, and the arbiter. */
+/* pacemaker_fence.c: adds all fence devices and the arbiter. */
 void pcm_fences(struct pcm *p);
 
 /* pacemaker_drbd.c */
 void pcm_assign_disks(struct pcm *p); /* requires pcm_link_units() */
 void pcm_draft_disk(struct pcm *p, const struct pcm_unit *u);
 struct directive *pcm_disk_element(const struct pcm_disk *disk);
-/* haven's name for `device` if it is the device of the disk, otherwise NULL. */
+/* Returns haven's name for `device` if it is the disk's device, and NULL otherwise. */
 const char *pcm_disk_device(const struct pcm_disk *disk, const char *device);

@@ -1,4 +1,5 @@
-/* Location constraints become the node list of a group. */
+/* Converts Pacemaker's location constraints to scores, from which pacemaker_schedule.c derives each group's
+ * node list. */
 #include "import/pacemaker_inside.h"
 
 #include <math.h>
@@ -8,10 +9,11 @@ static void add_score(struct pcm_unit *u, int node, double score)
 {
         u->score[node] += score;
         if (isnan(u->score[node]))
-                u->score[node] = -INFINITY; /* never is stronger than always */
+                u->score[node] = -INFINITY; /* -INFINITY wins over INFINITY. */
 }
 
-/* `scored` is the constraint, or one of its rules. Pacemaker ignores the promoted role for a resource that has no such role. */
+/* Returns whether the score applies only to the promoted role. `scored` is the constraint or one of its
+ * rules. Pacemaker ignores such a score for a resource that is not promotable. */
 static bool is_for_promoted(const struct directive *e, const struct directive *scored)
 {
         return pcm_role_is_promoted(element_get(*element_get(scored, "role") ? scored : e, "role"));
@@ -101,7 +103,8 @@ static void take_location(struct pcm *p, const struct directive *e)
         }
 }
 
-/* A unit cannot run where a unit that it is colocated with cannot. Returns whether a ban was added. */
+/* Bans the unit from the nodes where a unit that it is colocated with cannot run. Returns whether a ban was
+ * added. */
 static bool inherit_bans(const struct pcm *p, struct pcm_unit *u)
 {
         bool added = false;
@@ -116,7 +119,8 @@ static bool inherit_bans(const struct pcm *p, struct pcm_unit *u)
         return added;
 }
 
-/* In an opt-in cluster, a resource without location constraints of its own runs nowhere, even if it is colocated. */
+/* Bans the unit from the nodes that no location names. In an opt-in cluster, a resource without location
+ * constraints of its own runs nowhere, even if it is colocated. */
 static void opt_in(struct pcm *p, struct pcm_unit *u)
 {
         if (!u->located && pcm_is_group(u)) {
@@ -177,7 +181,7 @@ void pcm_report_ties(struct pcm *p)
                        names.text);
 }
 
-/* Whether 'prefer' would leave the order of the list as it is. */
+/* Returns whether 'prefer' would leave the order of the node list unchanged. */
 static bool is_sorted_by(const struct pcm_unit *u, const struct pcm_condition *c)
 {
         for (int i = 1; i < u->node_count; i++)
@@ -186,8 +190,9 @@ static bool is_sorted_by(const struct pcm_unit *u, const struct pcm_condition *c
         return true;
 }
 
-/* The list already has the result of the rules. The conditions keep it right when an attribute changes, so the nodes that only
- * 'require' excludes return to the list. */
+/* Adds the 'require' and 'prefer' conditions. The node list already reflects the rules, but the conditions
+ * keep the placement correct when an attribute changes. Nodes that only 'require' excludes are therefore put
+ * back into the list. */
 void pcm_draft_conditions(struct pcm *p, const struct pcm_unit *u)
 {
         for (const struct pcm_condition *c = u->condition; c; c = c->next) {

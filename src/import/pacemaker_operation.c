@@ -1,4 +1,5 @@
-/* The operations of a resource, with op_defaults: timeouts, intervals, and the action after a failure. */
+/* Imports the operations of a Pacemaker resource, together with op_defaults: timeouts, intervals, and the
+ * action after a failure. */
 #include "import/pacemaker_inside.h"
 
 #include "base/text.h"
@@ -18,7 +19,7 @@ static struct directive *first_operation(struct directive *e)
         return operations ? operations->first : NULL;
 }
 
-/* `op` may be NULL. Returns "" if the option is not set. */
+/* Returns the option as set in the operation itself, or "". `op` can be NULL. */
 static const char *own_option(struct directive *op, const char *name)
 {
         const char *value =
@@ -54,7 +55,7 @@ static void draft_timeout(struct pcm *p, struct item *r, struct directive *e, st
 {
         const char *timeout = pcm_time(p->im, pcm_operation_option(p, op, "timeout"));
         bool migration = strcmp(word, "migration-timeout") == 0;
-        int hours = migration ? 24 : 1; /* the maximum */
+        int hours = migration ? 24 : 1; /* haven's maximum */
         char *unit;
 
         if (!timeout)
@@ -71,11 +72,12 @@ static void draft_timeout(struct pcm *p, struct item *r, struct directive *e, st
                 timeout = arena_format(&p->im->arena, "%dh", hours);
         }
         if (migration && seconds < 1)
-                timeout = "1s"; /* the minimum */
+                timeout = "1s"; /* haven's minimum */
         item_set(p->im, r, word, "%s", timeout);
 }
 
-/* haven has one monitor operation. An operation without an interval is only a probe. */
+/* Imports the monitor operations. haven has only one, so one of them is chosen. An operation without an
+ * interval is only a probe. */
 static void draft_monitor(struct pcm *p, struct item *r, struct directive *e)
 {
         struct directive *monitor = NULL;
@@ -114,7 +116,7 @@ void pcm_draft_operations(struct pcm *p, struct item *r, struct directive *e)
 
 /* --- allow-migrate --- */
 
-/* A DRBD clone belongs to the group that has received its disk. */
+/* Returns the unit whose group contains `u`. A DRBD clone belongs to the group that has received its disk. */
 static const struct pcm_unit *group_unit(const struct pcm_unit *u)
 {
         return u->user ? u->user : u;
@@ -127,7 +129,7 @@ static bool links_to(const struct pcm_link *link, const struct pcm_unit *u)
         return link != NULL;
 }
 
-/* The group's only resource if that is of the type ocf, or NULL. */
+/* Returns the group's resource if it is the only one and has the type ocf, or NULL. */
 static struct item *only_agent(const struct item *group)
 {
         struct item *found = NULL;
@@ -140,7 +142,7 @@ static struct item *only_agent(const struct item *group)
         return found;
 }
 
-/* Why haven cannot migrate a resource of the unit, or NULL. */
+/* Returns why haven cannot migrate a resource of the unit, or NULL if it can. */
 static const char *migration_obstacle(const struct pcm *p, const struct pcm_unit *u)
 {
         if (u->everywhere || u->promoted)
@@ -185,7 +187,8 @@ static bool can_fence_all(const struct pcm *p, const struct pcm_unit *u)
         return p->node_count > 1;
 }
 
-/* With fencing disabled, Pacemaker stops the resource instead of fencing its node. */
+/* Returns the operation's effective on-fail action. With fencing disabled, Pacemaker stops the resource
+ * instead of fencing its node. */
 static const char *failure_action(const struct pcm *p, struct directive *op)
 {
         const char *action = pcm_operation_option(p, op, "on-fail");
@@ -195,7 +198,8 @@ static const char *failure_action(const struct pcm *p, struct directive *op)
         return *action ? action : "restart";
 }
 
-/* The value of 'on-failure' on which the monitor operations of all members agree, if the group can have it. */
+/* Returns the group's 'on-failure' value. This is the action on which the monitor operations of all members
+ * agree, if the group supports it, and otherwise "restart". */
 static const char *common_action(const struct pcm *p, const struct pcm_unit *u)
 {
         const char *common = NULL;
@@ -216,7 +220,8 @@ static const char *common_action(const struct pcm *p, const struct pcm_unit *u)
                        : "restart";
 }
 
-/* Pacemaker's default after a failed stop is to fence the node. One member that must block instead decides for the group. */
+/* Returns the group's 'on-stop-failure' value. Pacemaker's default after a failed stop is to fence the node.
+ * If any member must block instead, the whole group does. */
 static const char *stop_action(const struct pcm *p, const struct pcm_unit *u)
 {
         for (const struct pcm_member *m = u->member; m; m = m->next)

@@ -1,4 +1,5 @@
-/* Cluster properties, node attributes and meta attributes: each is translated, has no meaning for haven, or is reported. */
+/* Imports Pacemaker's cluster properties, node attributes and meta attributes. Each option is translated,
+ * ignored because it has no meaning for haven, or reported. */
 #include "import/pacemaker_inside.h"
 
 #include "config/secret.h"
@@ -18,7 +19,8 @@ static const char *find_in(const struct directive *set, const char *name)
         return NULL;
 }
 
-/* In a CIB the first set counts; in a script of crm commands, the last command. */
+/* Looks up a cluster-wide option, with caching. In a CIB, the first set takes precedence; in a script of crm
+ * commands, the last command does. */
 static const char *find_global(const struct pcm *p, const char *set, const char *name)
 {
         const char *key = arena_format(&p->im->arena, "%s %s", set, name), *value = NULL;
@@ -69,7 +71,8 @@ static double score_option(const struct pcm *p, const struct pcm_member *m, cons
         return pcm_score(value ? value : "0");
 }
 
-/* The stickiness of a group is the sum over its members. */
+/* Reads the unit's stickiness, priority and clone options. The stickiness of a group is the sum over its
+ * members. */
 void pcm_read_options(const struct pcm *p, struct pcm_unit *u)
 {
         const struct pcm_member top = {.e = u->e};
@@ -89,7 +92,8 @@ void pcm_read_options(const struct pcm *p, struct pcm_unit *u)
         u->everywhere = element_is(u->e, "clone") && !u->promoted && !(copies && atoi(copies) == 1);
 }
 
-/* The member with the lowest threshold moves the whole group. */
+/* Sets the group's failback and restart settings. The lowest migration-threshold applies, because any member
+ * moves the whole group. */
 void pcm_draft_options(struct pcm *p, struct pcm_unit *u)
 {
         const char *forgive = NULL;
@@ -217,7 +221,8 @@ static const char *meta_advice(const struct pcm *p, const struct directive *reso
         return "haven has no equivalent; if you rely on this option, look for an alternative in haven-groups(5)";
 }
 
-/* Pacemaker and its agents keep their own state among the node attributes. */
+/* Pacemaker and its agents also keep their own state in node attributes, and those attributes are not
+ * reported. */
 static const char *node_advice(const struct pcm *p, const char *name, const char *value)
 {
         if (strcmp(name, "maintenance") == 0)
@@ -272,7 +277,7 @@ static void report_pair(struct pcm *p, const struct directive *pair)
                                "parameter %.60s%s: Pacemaker 2.0 and later ignore this option too, because it is not among the meta "
                                "attributes; if an older release applies it, move it there and repeat the import",
                                name, of);
-                else if (element_is_set(owner)) /* the value may be a secret */
+                else if (element_is_set(owner)) /* Omit the value, which might be a secret. */
                         remark(p->im, REMARK_LEFT, pair->at, NULL,
                                "parameter %.60s%s: in haven, the resources of a group or clone do not "
                                "inherit parameters; set the parameter in each resource",

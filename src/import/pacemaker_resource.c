@@ -1,3 +1,5 @@
+/* Converts one Pacemaker primitive to a resource of a haven group: an address, a file system, an OCF agent, a
+ * script or a service. */
 #include "import/pacemaker_inside.h"
 
 #include "base/text.h"
@@ -43,7 +45,7 @@ static void draft_address(struct pcm *p, struct item *group, struct directive *e
                                       arena_format(&im->arena, "%s/%s", address, mask ? mask : "PREFIX"));
         if (device)
                 item_set(im, a, "device", "%s", arena_text(&im->arena, device, strcspn(device, ":")));
-        if (device && *import_label(device)) /* it counts before the other one */
+        if (device && *import_label(device)) /* A label in `nic` overrides `iflabel`. */
                 label = import_label(device);
         if (label && *label && ip_parse(address, &ip) == 0 && ip.family == AF_INET)
                 item_set(im, a, "label", "%s", label);
@@ -56,7 +58,7 @@ static void draft_address(struct pcm *p, struct item *group, struct directive *e
         report_parameters(p, a, e, known);
 }
 
-/* By the agent's own list of what has data. */
+/* Returns whether the agent manages data, according to the configuration module's list of such agents. */
 static bool owns_data(struct import *im, const char *agent, const char *fstype)
 {
         char *environment[] = {(char *)arena_format(&im->arena, "fstype=%s", fstype ? fstype : "ext4"), NULL};
@@ -101,7 +103,8 @@ static void draft_agent(struct pcm *p, struct item *group, struct directive *e, 
                        agent);
 }
 
-/* What is on a disk that DRBD copies is mounted by haven itself. */
+/* Imports a Filesystem resource on the unit's DRBD disk as a `filesystem`, which haven mounts itself. Returns
+ * false for any other resource. */
 static bool draft_copied(struct pcm *p, const struct pcm_unit *u, struct directive *e)
 {
         static const char *const known[] = {"device", "directory", "fstype", "options", NULL};
@@ -173,7 +176,7 @@ void pcm_resource(struct pcm *p, const struct pcm_unit *u, struct directive *e, 
         if (group->last == before)
                 return;
         group->last->origin = e;
-        /* of a resource that is a group by itself it stands there */
+        /* If the resource forms a group by itself, the group already has its comment. */
         if (e->comment != group->comment)
                 group->last->comment = e->comment;
 }

@@ -1,4 +1,5 @@
-/* Node attributes, and the rules that test them. A rule is evaluated for a healthy cluster, in which no sensor reports a fault. */
+/* Evaluates Pacemaker's node attributes and the rules that test them, and converts simple rules to haven's
+ * conditions. A rule is evaluated for a healthy cluster, in which no sensor reports a fault. */
 #include "import/pacemaker_inside.h"
 
 #include "base/text.h"
@@ -33,7 +34,8 @@ static bool is_conditional(const struct directive *node, const char *name)
         return false;
 }
 
-/* Returns false if the value is unknown: it depends on a rule, or no node has the attribute, so that a program may set it at run time. */
+/* Gets the value of a node attribute. Returns false if the value is unknown, either because it depends on a
+ * rule, or because no node has the attribute and a program might set it at run time. */
 static bool find_attribute(const struct pcm *p, int node, const char *name, const char **ret_value)
 {
         *ret_value = strcmp(name, "#uname") == 0  ? p->uname[node]
@@ -52,7 +54,8 @@ static bool find_attribute(const struct pcm *p, int node, const char *name, cons
         return false;
 }
 
-/* Pacemaker truncates for the type integer, and compares values that are not numbers as strings. */
+/* Returns a number with the sign of a - b. As in Pacemaker, the type integer truncates, and values that are
+ * not numbers are compared as strings. */
 static double compare_numbers(const struct directive *x, const char *a, const char *b)
 {
         bool integer = has(x, "type", "integer");
@@ -65,8 +68,8 @@ static double compare_numbers(const struct directive *x, const char *a, const ch
 
 static int expression_matches(const struct pcm *p, const struct directive *x, int node)
 {
-        static const char *const operations[] = {"",   "lt", "eq", "lte",
-                                                 "gt", "ne", "gte"}; /* bits: less, equal, greater */
+        /* The index is a bit mask of the accepted results: 1 for less, 2 for equal, 4 for greater. */
+        static const char *const operations[] = {"", "lt", "eq", "lte", "gt", "ne", "gte"};
         const char *value, *wanted = element_get(x, "value");
         size_t accepts = 1;
 

@@ -1,4 +1,4 @@
-/* sbd becomes haven's watchdog, its poison pill and, with an even number of nodes, its quorum disk. */
+/* Imports sbd as haven's watchdog and poison pill and, with an even number of nodes, as a quorum disk. */
 #include "import/pacemaker_inside.h"
 
 #include "base/text.h"
@@ -12,7 +12,8 @@ bool element_is_sbd(const struct directive *e)
         return element_is_stonith(e) && text_has_word("external/sbd,sbd,fence_sbd", element_get(e, "type"));
 }
 
-/* A variable of sbd's own configuration file, which is a list of shell assignments; NULL: it is not set. */
+/* Returns a variable from sbd's configuration file, which is a list of shell assignments, or NULL if it is
+ * not set. */
 static const char *sbd_setting(struct pcm *p, const char *name)
 {
         static const char *const usual[] = {"/etc/sysconfig/sbd", "/etc/default/sbd"};

@@ -1,9 +1,11 @@
-/* Predicts where Pacemaker runs each resource: in the healthy cluster, after the failure of each node, and when that node returns.
+/* Predicts where Pacemaker runs each resource: in the healthy cluster, after the failure of each node, and
+ * when that node returns.
  *
- * haven has no scores. A group takes the first available node of a list, so the list has to record the outcome of Pacemaker's
- * arithmetic. Pacemaker places a resource after those that it is colocated with. It adds the scores of the resources that depend on
- * it, and takes the node with the highest total. Among equal nodes it takes the current one, then the one with the fewest resources,
- * and then the first name. bench/cibs compares the result with crm_simulate. */
+ * haven has no scores. A group runs on the first available node of a list, so the list must record the
+ * outcome of Pacemaker's calculation. Pacemaker places a resource after the resources that it is colocated
+ * with. It adds the scores of the dependent resources, and chooses the node with the highest total. Among
+ * equal nodes, it prefers the current one, then the one with the fewest resources, and then the first by
+ * name. bench/cibs compares the result with crm_simulate. */
 #include "import/pacemaker_inside.h"
 
 #include <math.h>
@@ -11,21 +13,23 @@
 #include <string.h>
 
 #define UNITS_MAX       (4 * GROUPS_MAX)
-#define PROMOTION_SCORE 100 /* what the agent is assumed to set on every node */
+#define PROMOTION_SCORE 100 /* promotion score that the agent is assumed to set on every node */
 #define NEVER           (-(double)PCM_INFINITY)
 
 struct seat {
-        unsigned runs;       /* bit N: it has an instance on node N */
-        int active;          /* the node of its only or promoted instance; -1: none */
+        unsigned runs;       /* bit N: the unit has an instance on node N */
+        int active;          /* node of the only or the promoted instance; -1 if none */
         int rank[NODES_MAX]; /* the number of the instance on each node */
         double weight[NODES_MAX];
-        bool begun, idle; /* idle: it is stopped, or runs with a stopped resource, so it occupies no node */
+        /* An idle unit is stopped or colocated with a stopped unit, so it occupies no node. */
+        bool begun, idle;
 };
 
 struct round {
         struct pcm *p;
-        unsigned absent;           /* bit N: node N is offline or in standby */
-        const struct seat *before; /* by position; NULL: nothing runs yet */
+        unsigned absent; /* bit N: node N is offline or in standby */
+        /* previous placement, indexed by unit position; NULL if nothing runs yet */
+        const struct seat *before;
         struct seat *seat;
         int count[NODES_MAX];
         long long room[NODES_MAX];
@@ -71,7 +75,7 @@ static void merge_dependents(struct round *r, struct pcm_unit *root, struct pcm_
                         part = part != 0 && fabs(part) < 1 ? copysign(1, factor) : round(part);
                         work[n] = factor < 0 && score < 0 ? weight[n] : add(weight[n], part);
                         if ((root->promoted || root->everywhere) && work[n] < 0 && weight[n] >= 0)
-                                work[n] = weight[n] > 0; /* a dependent never keeps a clone off a node */
+                                work[n] = weight[n] > 0; /* A dependent never keeps a clone off a node. */
                 }
                 if (!any_usable(r, work))
                         continue;
@@ -186,7 +190,8 @@ static const struct seat *play(struct pcm *p, struct pcm_unit *const *unit, int 
                           {0}, {0}};
 
         memcpy(r.room, p->capacity, sizeof(r.room));
-        for (int i = 0; i < count && p->measure; i++) /* running resources keep their share of the capacity */
+        /* Running resources keep their share of the capacity. */
+        for (int i = 0; i < count && p->measure; i++)
                 if (unit[i]->stickiness > 0 && current(&r, unit[i]) >= 0 &&
                     !(absent & 1U << current(&r, unit[i])))
                         assign(&r, unit[i]);
@@ -206,7 +211,8 @@ static void append(struct pcm_unit *u, int node)
                 u->node[u->node_count++] = node;
 }
 
-/* The nodes in `among`, highest weight first; of equals, in the order of the file. */
+/* Appends the nodes in the bit mask `among` by descending weight. Nodes with equal weights stay in file
+ * order. */
 static void append_by_weight(const struct pcm *p, struct pcm_unit *u, const double *weight, unsigned among)
 {
         for (among &= (1U << p->node_count) - 1; among;) {
@@ -218,7 +224,8 @@ static void append_by_weight(const struct pcm *p, struct pcm_unit *u, const doub
         }
 }
 
-/* Pacemaker does not use a node whose total is negative, even if that score is finite. */
+/* Builds the unit's node list from the predicted placements. Pacemaker does not use a node whose total score
+ * is negative, even if that score is finite. */
 static void list_nodes(const struct pcm *p, struct pcm_unit *u, const struct seat *healthy,
                        const struct seat *const *without)
 {
@@ -255,7 +262,7 @@ static void find_deviation(const struct pcm *p, struct pcm_unit *u, const struct
         }
         for (int n = 0; n < p->node_count && !u->deviation && !u->everywhere; n++) {
                 int to = without[n][u->position].active;
-                bool yields = false; /* 'apart' and 'capacity' displace a group in haven too */
+                bool yields = false; /* 'apart' and 'capacity' displace a group in haven too. */
                 for (const struct pcm_colocation *c = u->primaries; c; c = c->next_primary)
                         yields |= c->score < 0 ? isinf(c->score)
                                                : isinf(c->score) &&
@@ -289,7 +296,7 @@ static int by_priority(const void *a, const void *b)
         return x->priority != y->priority ? (x->priority < y->priority ? 1 : -1) : x->position - y->position;
 }
 
-/* Lists the nodes of all units as if those in `standby` could run nothing. */
+/* Computes the node lists of all units as if the nodes in `standby` could run nothing. */
 static void predict(struct pcm *p, struct pcm_unit *const *unit, int count, unsigned standby)
 {
         const struct seat *cold = play(p, unit, count, NULL, standby),
@@ -312,7 +319,8 @@ static void predict(struct pcm *p, struct pcm_unit *const *unit, int count, unsi
         }
 }
 
-/* A node in standby keeps the position that it has with all nodes online. The others take the order that they have without it. */
+/* Adjusts the node lists for nodes in standby. Such a node keeps the position that it has with all nodes
+ * online. The other nodes take the order that they have without it. */
 static void predict_standby(struct pcm *p, struct pcm_unit *const *unit, int count)
 {
         int(*online)[NODES_MAX] = arena_new(&p->im->arena, (size_t)count * sizeof(*online)),
@@ -347,7 +355,7 @@ void pcm_schedule(struct pcm *p)
         for (struct pcm_unit *u = p->unit; u; u = u->next)
                 if (count++ < UNITS_MAX)
                         unit[count - 1] = u;
-        if (count > UNITS_MAX) { /* far more than haven accepts */
+        if (count > UNITS_MAX) { /* Far more units than haven accepts, so skip the simulation. */
                 for (struct pcm_unit *u = p->unit; u; u = u->next)
                         append_by_weight(p, u, u->score, ~0U);
                 return;

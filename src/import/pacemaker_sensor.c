@@ -1,5 +1,5 @@
-/* Sensors are the resources that only measure something, and publish the result as a node attribute for location rules: ping,
- * ethmonitor and diskd. They become checks in the node sections. */
+/* Imports Pacemaker's sensors as checks in the node sections. A sensor is a resource that only measures
+ * something, and publishes the result as a node attribute for location rules: ping, ethmonitor or diskd. */
 #include "import/pacemaker_inside.h"
 
 #include <stdlib.h>
@@ -30,10 +30,10 @@ bool element_is_sensor(struct directive *e)
                (is_agent(e, "diskd") && parameter_or(e, "device", parameter_or(e, "write_dir", NULL)));
 }
 
-/* --- Pacemaker on the Heartbeat stack: the ping targets, and perhaps pingd itself, are in ha.cf --- */
+/* --- Pacemaker on the Heartbeat stack, where ha.cf has the ping targets and possibly pingd itself --- */
 
 struct daemon {
-        const char *attribute; /* NULL: ha.cf does not start pingd */
+        const char *attribute; /* NULL if ha.cf does not start pingd */
         int multiplier;
 };
 
@@ -90,7 +90,8 @@ static bool add_ping_attribute(struct pcm *p, const char *name, const char *host
 
 /* --- checks --- */
 
-/* Adds a check to every node. `settings`: pairs of a name and a value, and NULL. Returns false if the nodes have no room for it. */
+/* Adds a check to every node. `settings` is a NULL-terminated list of alternating names and values. Returns
+ * false if the nodes already have CHECKS_MAX checks. */
 static bool add_checks(struct pcm *p, const struct directive *e, const char *type, const char *name,
                        const char *const *settings)
 {
@@ -107,7 +108,7 @@ static bool add_checks(struct pcm *p, const struct directive *e, const char *typ
         return true;
 }
 
-/* `e` is NULL for the pingd of ha.cf. */
+/* Adds an ICMP check for each host. `e` is NULL for the pingd of ha.cf. */
 static void draft_ping(struct pcm *p, const struct directive *e, const char *hosts)
 {
         const char *what = e ? arena_format(&p->im->arena, "resource %s", element_get(e, "id")) : "pingd";

@@ -1,4 +1,5 @@
-/* Stopped and unmanaged resources, and nodes in standby, become the setting 'initial-state'. */
+/* Imports Pacemaker's stopped and unmanaged resources, and its nodes in standby, as the setting
+ * 'initial-state'. */
 #include "import/pacemaker_inside.h"
 
 #include <string.h>
@@ -19,7 +20,7 @@ static bool is_unmanaged(const struct pcm *p, const struct pcm_member *m)
                pcm_is_true(pcm_meta(p, m, "maintenance")) || pcm_is_true(pcm_property(p, "maintenance-mode"));
 }
 
-/* A stopped member also stops those after it. */
+/* Determines whether the unit is stopped or unmanaged. A stopped member also stops the members after it. */
 static void read_unit(const struct pcm *p, struct pcm_unit *u)
 {
         bool stopped = false;
@@ -57,8 +58,9 @@ static bool is_idle(const struct pcm_unit *u)
         return u->stopped || u->blocked;
 }
 
-/* A unit cannot start without the units that it must follow or run with. haven knows that of 'after', but ignores a stopped group in
- * 'with', so a unit that is blocked only by a colocation needs a setting of its own. */
+/* Marks the units that cannot start because they are ordered after, or colocated with, a unit that does not
+ * start. haven enforces this for 'after', but ignores a stopped group in 'with'. A unit that is blocked only
+ * by a colocation therefore needs an 'initial-state' of its own. */
 void pcm_block_dependents(struct pcm *p)
 {
         bool changed = true;
@@ -85,7 +87,7 @@ static bool waits_for_idle_group(const struct pcm_unit *u)
         return false;
 }
 
-/* haven has one state for a whole group. */
+/* Reports members whose state differs from the group's, because haven has one state for a whole group. */
 static void report_mixture(struct pcm *p, const struct pcm_unit *u, bool unmanaged)
 {
         for (const struct pcm_member *m = u->member; m; m = m->next)

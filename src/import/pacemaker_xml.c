@@ -1,3 +1,4 @@
+/* Parses a Pacemaker CIB in XML into a tree of elements for the Pacemaker importer, using expat. */
 #include "import/pacemaker_inside.h"
 
 #include <string.h>
@@ -9,7 +10,7 @@
 
 #define DEPTH_MAX 64
 
-/* Only who imports XML needs the library, so it is loaded for that alone. */
+/* The functions of libexpat. Only an XML import needs the library, so it is loaded on demand. */
 struct expat {
         __typeof__(XML_ParserCreate) *create;
         __typeof__(XML_ParserFree) *free;
@@ -27,7 +28,7 @@ struct xml {
         const struct expat *expat;
         XML_Parser parser;
         struct import *im;
-        const char *path, *why; /* why: refused by us */
+        const char *path, *why; /* `why` is set if a handler rejects the file */
         struct directive *in;
         int depth;
 };
@@ -86,7 +87,7 @@ static void on_end(void *user, const char *name)
         x->in = x->in->in;
 }
 
-/* A document type could bring entities that grow without an end, and no CIB has one. */
+/* Rejects a DOCTYPE. It could define entities that expand without limit, and no CIB has one. */
 static void on_doctype(void *user, const char *name, const char *system, const char *public, int has_subset)
 {
         struct xml *x = user;

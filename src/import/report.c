@@ -1,3 +1,5 @@
+/* Produces the output of `haven import`: collects the remarks, writes and validates the new configuration
+ * file, and prints the report. See import.h. */
 #include "import/import.h"
 
 #include "base/text.h"
@@ -8,8 +10,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define PLACES_MAX 4   /* that are named of one remark; the rest is counted */
-#define LINE_WIDTH 114 /* a section that fits stands on one line */
+#define PLACES_MAX 4   /* locations listed per remark; the rest are only counted */
+#define LINE_WIDTH 114 /* a section that fits in this width is written on one line */
 #define DEPTH_MAX  8
 
 struct remark {
@@ -54,7 +56,7 @@ void remark(struct import *im, enum remark_kind kind, struct place at, const str
         remark_text(im, kind, at, about, text);
 }
 
-/* Writing the new file. */
+/* --- writing the new file --- */
 
 struct print {
         FILE *to;
@@ -67,7 +69,7 @@ static void print_end(struct print *p)
         p->line++;
 }
 
-/* Lines, each behind the sign; nothing in them can end it. */
+/* Writes each line of `text` with a leading '#', so that no part of the text can escape the comment. */
 static void print_comment(struct print *p, const char *text, int depth)
 {
         for (; text && *text; text += strcspn(text, "\n"), text += *text == '\n') {
@@ -79,7 +81,8 @@ static void print_comment(struct print *p, const char *text, int depth)
 
 static void print_value(const struct item *i, FILE *to)
 {
-        quoted_print(i->word, to); /* the name of an agent's parameter comes from the old file */
+        /* An agent's parameter name comes from the input, and might need quotes. */
+        quoted_print(i->word, to);
         fputs(" = ", to);
         if (i->list)
                 fputc('{', to);
@@ -101,7 +104,8 @@ static void print_head(const struct item *i, FILE *to)
         fputs(" {", to);
 }
 
-/* "service nginx { }": true if all of it fits on one line. */
+/* Writes a section on one line, as in "service nginx { }". Returns false, without writing, if that is not
+ * possible. */
 static bool print_short(const struct item *i, FILE *to, int depth)
 {
         char *text = NULL;
@@ -164,7 +168,7 @@ static void print_items(struct print *p, struct item *in, int depth)
         }
 }
 
-/* What the configuration's own reader finds in it. */
+/* --- validating the new file with the configuration parser --- */
 
 struct judge {
         struct import *im;
@@ -189,7 +193,7 @@ static void on_mistake(void *user, const char *file, int line, const char *text)
                 remark(j->im, REMARK_WRITE, (struct place){j->name, line}, NULL, "%s", text);
 }
 
-/* The remarks. */
+/* --- printing the remarks --- */
 
 static void print_places(const struct remark *r, const char *name, FILE *to)
 {

@@ -1,3 +1,4 @@
+/* Reads the input files of `haven import`, and normalizes their encoding and line endings. */
 #include "import/import.h"
 
 #include "config/characters.h"
@@ -28,7 +29,7 @@ static void drop_returns(char *text)
         *to = '\0';
 }
 
-/* Bytes that are no UTF-8 are taken as Latin-1, in which old files of this kind were written. */
+/* Converts bytes that are not valid UTF-8 from Latin-1, the usual encoding of old configuration files. */
 static char *to_utf8(struct import *im, const char *path, char *text)
 {
         size_t strange = 0, n;
@@ -75,7 +76,7 @@ char *import_read(struct import *im, const char *path)
 {
         if (strcmp(path, "-") == 0)
                 return import_take(im, STDIN_FILENO, "standard input");
-        /* a FIFO without a writer must not hold us up */
+        /* O_NONBLOCK keeps a FIFO without a writer from blocking the open. */
         int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
         if (fd == -1) {
                 refuse(im, (struct place){path, 0}, "%s", strerror(errno));
