@@ -1,3 +1,5 @@
+/* Asks the local havend whether one of its directors uses the same configuration file, so that
+ * haven-ldirectord does not compete with it for the table. */
 #include "ldirectord/standin.h"
 
 #include "base/text.h"
@@ -21,7 +23,8 @@ static const char *havend_socket(void)
         return path ? path : PATH_RUN_DEFAULT "/" PATH_SOCKET;
 }
 
-/* False: none runs. One that does not listen in time does, and one that has too many clients. */
+/* Connects `fd` to havend, and returns whether havend is running. A havend that does not accept the
+ * connection in time, or that has too many clients, counts as running. */
 static bool find_havend(int fd)
 {
         int error = havend_connect(fd, havend_socket(), span_s(PATIENCE_S));
@@ -29,7 +32,8 @@ static bool find_havend(int fd)
         return !error || error == EAGAIN || havend_lives(havend_socket());
 }
 
-/* havend's answer to one question, a line of JSON each; NULL: none, and `ret_runs` says whether it runs. */
+/* Sends a one-line JSON request to havend, and returns the reply, which the caller releases. Returns NULL if
+ * there is no reply. `ret_runs` is set to whether havend is running. */
 static json_t *ask_havend(const char *question, bool *ret_runs)
 {
         struct timeval patience = {.tv_sec = PATIENCE_S};

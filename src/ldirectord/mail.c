@@ -1,3 +1,5 @@
+/* Composes the mails that ldirectord's `emailalert` directives request, including reminders about servers
+ * that stay down. post.c delivers them. */
 #include "ldirectord/standin.h"
 
 #include "base/text.h"
@@ -7,15 +9,16 @@
 #include <string.h>
 #include <unistd.h>
 
-#define DOWN_MAX   4096  /* servers that are told of again */
-#define MAIL_LIMIT 60000 /* ms, for a mail server */
+#define DOWN_MAX   4096  /* maximum number of servers tracked for reminders */
+#define MAIL_LIMIT 60000 /* timeout for a mail server, in milliseconds */
 
 static const char *const states[] = {[STANDIN_STARTING] = "starting",
                                      [STANDIN_RUNNING] = "running",
                                      [STANDIN_STOPPING] = "stopping",
                                      [STANDIN_RELOADING] = "reloading"};
 
-/* Those that are down, and when that was told last. By address: a reload has another file. */
+/* The servers that are down, and when each was last reported. They are identified by address, because a
+ * reload replaces the parsed file. */
 static struct {
         struct virtual_key service;
         struct ip ip;
@@ -43,7 +46,7 @@ static void by_sendmail(uv_loop_t *loop, const char *from, const char *to, const
         free(mail);
 }
 
-/* The program that sends haven's own mails, with what it is told. */
+/* Queues a mail for delivery over SMTP by haven-alert, which reads it as JSON. */
 static void by_server(uv_loop_t *loop, const char *server, const char *from, const char *to,
                       const char *subject, const char *body)
 {
@@ -98,7 +101,7 @@ static struct virtual_key key_of(const struct ldirectord_service *v)
                 .family = v->family, .protocol = v->protocol, .port = v->port, .mark = v->mark, .ip = v->ip};
 }
 
-/* Its place among them, or `down_count`. */
+/* Returns the server's index in `down`, or `down_count` if it is not there. */
 static size_t find_down(const struct virtual_key *key, const struct real_server *server)
 {
         size_t i = 0;
@@ -109,7 +112,7 @@ static size_t find_down(const struct virtual_key *key, const struct real_server 
         return i;
 }
 
-/* Whether it was down before. */
+/* Adds the server to `down`, or removes it if `back` is set. Returns whether it was in `down` before. */
 static bool note_down(const struct ldirectord_service *v, const struct real_server *server, bool back)
 {
         struct virtual_key key = key_of(v);
@@ -153,7 +156,7 @@ void mail_missing(uv_loop_t *loop, const struct ldirectord_file *f, const struct
         send_one(loop, f, v, state, subject);
 }
 
-/* The service that still has this one. NULL: none. */
+/* Returns the service in the file that still contains the server down[i], or NULL. */
 static const struct ldirectord_service *service_of(const struct ldirectord_file *f, size_t i)
 {
         for (size_t k = 0; k < f->service_count; k++) {
@@ -172,7 +175,7 @@ void mail_again(uv_loop_t *loop, const struct ldirectord_file *f, enum standin_s
 {
         char subject[SERVER_TEXT + VIRTUAL_TEXT + 40], endpoint[SERVER_TEXT], virtual[VIRTUAL_TEXT];
 
-        if (post_waits()) /* whom no mail reaches is not reminded of it */
+        if (post_waits()) /* Do not queue reminders while earlier mail is undelivered. */
                 return;
         for (size_t i = 0; i < down_count;) {
                 const struct ldirectord_service *v = service_of(f, i);

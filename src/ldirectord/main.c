@@ -1,5 +1,5 @@
-/* main.c - haven-ldirectord [-d] [CONFIG] COMMAND: ldirectord's command line, its look-up of the file, its
- * exit status. */
+/* The entry point of haven-ldirectord [-d] [CONFIG] COMMAND. The command line, the search for the
+ * configuration file and the exit statuses are those of ldirectord. */
 #include "ldirectord/standin.h"
 
 #include "base/file.h"
@@ -50,7 +50,7 @@ static bool parse_order(const char *word, enum order *ret_order)
         return false;
 }
 
-/* --- the file --- */
+/* --- the configuration file --- */
 
 static bool is_file(const char *path)
 {
@@ -73,7 +73,8 @@ static bool find_config(struct standin *s, const char *given)
         return false;
 }
 
-/* By all means that the machine has; this is no process that anybody waits for. */
+/* Resolves a host name with the system's resolver, including DNS. Unlike haven-core, this process can afford
+ * to block. */
 static int find_host(void *user, const char *name, sa_family_t family, struct ip *ret_ip)
 {
         const struct addrinfo hints = {.ai_family = family, .ai_socktype = SOCK_STREAM};
@@ -109,7 +110,7 @@ static void on_warning(void *user, int line, const char *text)
         tell(user, "Warning", line, text);
 }
 
-/* Where lines go has to be there before the first of them. */
+/* Verifies that a log or monitor file can be opened for appending, and creates it if necessary. */
 static int try_append(void *user, const char *path)
 {
         int fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0644);
@@ -167,9 +168,10 @@ int standin_read(struct standin *s, bool loud)
         return 0;
 }
 
-/* --- the daemon that runs --- */
+/* --- the running daemon --- */
 
-/* What the pid file names, if that is one of ours, or the original. 0: none; -1: what it names is not. */
+/* Returns the PID in the pid file if that process is haven-ldirectord or the original ldirectord. Returns 0
+ * if there is no pid file, and -1 if the file is stale. */
 static pid_t find_daemon(const struct standin *s)
 {
         char text[32] = "", path[64], command[512];
@@ -265,7 +267,8 @@ static void leave_terminal(void)
                 close(null);
 }
 
-/* Without a module for it the kernel has no IPVS, and the module comes only when asked for. */
+/* Returns whether IPVS is available, and prints an error if not. Loads the module ip_vs if the kernel has not
+ * loaded it. */
 static bool has_ipvs(void)
 {
         struct ipvs kernel = {0};
@@ -352,7 +355,8 @@ static int obey(struct standin *s, enum order order)
         return EXIT_NOT_DONE;
 }
 
-/* havend runs it, and no daemon of ours: people are told so, and nothing is done behind its back. */
+/* Handles a command when havend, and not a haven-ldirectord daemon, uses the file. Reports that fact to the
+ * operator, and changes nothing. */
 static int obey_cluster(const struct standin *s, enum order order, enum cluster_answer answer,
                         const char *who)
 {
@@ -423,7 +427,8 @@ int main(int argc, char **argv)
         log_open("haven-ldirectord", true, LOG_LEVEL_WARNING);
         if (!find_config(&s, given))
                 return EXIT_NOT_DONE;
-        /* Stopping needs only the pid file: the daemon removes the table from the configuration that it has in memory. */
+        /* A stop works even if the file is invalid. It needs only the pid file, because the daemon removes
+         * the table according to the configuration that it has in memory. */
         if (standin_read(&s, true) == 0)
                 say_open(&s);
         else if (order != STOP)

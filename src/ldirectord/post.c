@@ -1,4 +1,5 @@
-/* post.c - mails on their way, one after the other: what was said last of a server is how it is. */
+/* The mail queue of haven-ldirectord. Mails are delivered one at a time and in order, so the last mail about
+ * a server always describes its current state. */
 #include "ldirectord/standin.h"
 
 #include "child/child.h"
@@ -12,22 +13,23 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#define WAITING_MOST 1000  /* beyond it the oldest one is dropped */
-#define LIMIT        70000 /* ms for one: haven-alert gives up before that, a sendmail may not */
+#define WAITING_MOST 1000 /* queue limit; beyond it, the oldest mail is dropped */
+/* Time limit per mail, in milliseconds. haven-alert gives up earlier, but sendmail might not. */
+#define LIMIT 70000
 
 struct letter {
         struct letter *next;
         bool by_server;
-        char text[]; /* what the program reads */
+        char text[]; /* standard input of the mail program */
 };
 
 static struct {
-        uv_loop_t *loop; /* NULL: nothing was sent yet, or the end is reached */
+        uv_loop_t *loop; /* NULL before the first mail and after shutdown */
         uv_timer_t limit;
-        struct child *child;         /* takes one on its way; NULL: none is */
-        struct letter *first, *last; /* those that wait */
+        struct child *child;         /* the running mail program, or NULL */
+        struct letter *first, *last; /* the queued mails */
         size_t count;
-        bool ending; /* nobody waits long any more */
+        bool ending; /* the daemon is exiting; a failure discards the queue */
 } post;
 
 static struct letter *take_first(void)
@@ -62,7 +64,8 @@ static void on_told(void *user, int status)
         send_next();
 }
 
-/* The text is a file in memory: a pipe might not take all of it. */
+/* Starts the mail program. The text is passed in an in-memory file, because a pipe might not hold all of
+ * it. */
 static int start(const struct letter *l)
 {
         static char *environment[] = {(char *)"PATH=/usr/sbin:/usr/bin:/sbin:/bin", (char *)"LANG=C", NULL};

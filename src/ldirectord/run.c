@@ -1,4 +1,5 @@
-/* run.c - the daemon: a director beside the file that it follows. */
+/* The daemon of haven-ldirectord. It runs one director, monitors the configuration file for changes, and
+ * handles signals. */
 #include "ldirectord/standin.h"
 
 #include "base/log.h"
@@ -13,9 +14,9 @@
 #include <unistd.h>
 
 #define RUN_DIRECTORY "/run/haven-ldirectord"
-#define START_AGAIN   3000 /* ms after the kernel refused a part of the table */
+#define START_AGAIN   3000 /* retry delay in milliseconds after a failed start */
 
-#define HALF_WRITTEN 500 /* ms for which a file must have been the same before it is read */
+#define HALF_WRITTEN 500 /* milliseconds for which a changed file must be stable before it is read */
 
 static const int signals[] = {SIGTERM, SIGINT, SIGQUIT, SIGHUP};
 #define SIGNALS (sizeof(signals) / sizeof(signals[0]))
@@ -25,15 +26,15 @@ struct run {
         uv_loop_t loop;
         uv_signal_t signal[SIGNALS];
         uv_timer_t watch, again;
-        uv_prepare_t before; /* the loop waits */
+        uv_prepare_t before; /* flushes the log before the loop waits */
         struct director *director;
         enum standin_state state;
-        int ready;         /* of who waits for the table; -1: nobody */
-        uint32_t said;     /* the digest of the file that has been told of */
-        uint32_t half;     /* one that was seen, and may be of a file that is still written */
-        uint64_t every_ms; /* the file is looked at */
+        int ready;         /* pipe to the process that waits for startup, or -1 */
+        uint32_t said;     /* digest of the file's last handled contents */
+        uint32_t half;     /* digest of changed contents that might still be incomplete */
+        uint64_t every_ms; /* interval at which the file is checked */
         int status;
-        uv_work_t question; /* whether havend has a director for the file: its answer may take a while */
+        uv_work_t question; /* asks havend about the file; a worker thread, because this can block */
         bool asks;
         enum cluster_answer answer;
         char who[128];
@@ -63,7 +64,7 @@ static void end(struct run *r)
         post_end();
 }
 
-/* Its services leave the table first, but for those that stay. */
+/* Begins the shutdown by removing the services from the table, except those with cleanstop=no. */
 static void stop(struct run *r)
 {
         r->state = STANDIN_STOPPING;
@@ -107,8 +108,8 @@ static void on_event(void *user, enum director_event event, const char *text)
         }
 }
 
-/* What the file says of it; NULL: nothing. The file may be newer than the plan, when that did not fit into
- * memory. */
+/* Returns the file's definition of a planned service, or NULL. The index is checked because the file is newer
+ * than the plan if a reload ran out of memory. */
 static const struct ldirectord_service *service_of(const struct run *r, const struct plan_service *planned)
 {
         return planned && planned->place < r->s->file.service_count ? &r->s->file.service[planned->place]
@@ -131,7 +132,7 @@ static void on_change(void *user, const struct change *c)
                 mail_change(&r->loop, &r->s->file, v, r->state, c, change_is_fallback(c, p), text);
 }
 
-/* A check has something to say: a line for those services that keep a file of it. */
+/* Writes a check result to the `monitorfile` of each service that uses the check. */
 static void on_look(void *user, size_t check, const struct check_result *result)
 {
         struct run *r = user;
@@ -157,7 +158,8 @@ static bool names(char *const *list, size_t count, const char *name)
         return false;
 }
 
-/* Those who go with us: who is no longer named stops, who was named before reads its file anew. */
+/* Updates the instances that `execute` names after a reload. Instances that are no longer named are stopped,
+ * those that remain are reloaded, and new ones are started. */
 static void follow_others(const struct ldirectord_file *f, char *const *old, size_t old_count)
 {
         for (size_t i = 0; i < old_count; i++)
@@ -168,7 +170,7 @@ static void follow_others(const struct ldirectord_file *f, char *const *old, siz
                         standin_execute(f->execute[i], "start");
 }
 
-/* The file as it is now; if it is wrong, the old table stands. */
+/* Reloads the configuration file. If the file is invalid, the previous configuration stays in effect. */
 static void reload(struct run *r)
 {
         struct plan plan;
@@ -177,7 +179,7 @@ static void reload(struct run *r)
         char **old = f->execute;
         size_t old_count = f->execute_count;
 
-        f->execute = NULL; /* is needed once more */
+        f->execute = NULL; /* Keep the old list for follow_others(). */
         f->execute_count = 0;
         if (standin_read(r->s, false) < 0) {
                 f->execute = old;
@@ -233,7 +235,7 @@ static void run_callback(struct run *r)
                     strerror(-error));
 }
 
-/* All its checks have said something, and it does not work. */
+/* Returns whether the server is down and all of its checks have produced a result. */
 static bool is_missing(const struct run *r, const struct plan_service *p, size_t service, size_t server)
 {
         struct check_result result;
@@ -248,12 +250,13 @@ static bool is_missing(const struct run *r, const struct plan_service *p, size_t
         return true;
 }
 
-/* Who is in the table is told of when it leaves; who never came into it, here. */
+/* Sends mail about failed servers that have never been in the table. Any other server is reported when it is
+ * removed from the table. */
 static void tell_missing(const struct run *r)
 {
         const struct plan *p = director_plan(r->director);
 
-        if (director_is_behind(r->director)) /* it may be about to leave */
+        if (director_is_behind(r->director)) /* The server might be about to be removed. */
                 return;
         for (size_t i = 0; i < p->service_count; i++) {
                 const struct ldirectord_service *v = service_of(r, &p->service[i]);
@@ -264,7 +267,7 @@ static void tell_missing(const struct run *r)
         }
 }
 
-/* --- a havend that begins after us, as at a boot: the table that its director keeps is no longer ours --- */
+/* --- handing over to a havend that starts later, as at boot, and whose director uses the same file --- */
 
 static void ask_cluster(uv_work_t *question)
 {
@@ -287,7 +290,7 @@ static void on_answer(uv_work_t *question, int status)
                 return;
         }
         r->state = STANDIN_STOPPING;
-        end(r); /* the table stays: that one keeps it up */
+        end(r); /* Leave the table in place for havend's director. */
 }
 
 static void give_way(struct run *r)

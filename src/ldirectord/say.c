@@ -1,3 +1,4 @@
+/* The log of haven-ldirectord, which has the format and the messages of ldirectord's log. */
 #include "ldirectord/standin.h"
 
 #include "base/log.h"
@@ -11,19 +12,20 @@
 #include <time.h>
 #include <unistd.h>
 
-#define GATHERED_MOST 65536 /* bytes */
+#define GATHERED_MOST 65536 /* size of the log buffer in bytes */
 
 static struct {
-        FILE *stream;            /* NULL: the file or syslog */
-        char path[STANDIN_PATH]; /* empty: syslog */
+        FILE *stream;            /* NULL to log to the file or to syslog */
+        char path[STANDIN_PATH]; /* empty to log to syslog */
         char name[64];
         pid_t pid;
-        char when[64]; /* of the lines below, all of one turn of the loop */
+        char when[64]; /* timestamp shared by all buffered lines */
         size_t gathered;
         char lines[GATHERED_MOST];
 } log_to;
 
-/* Names of syslog(3), of which the ordinary ones may be chosen. */
+/* Returns the syslog(3) facility with this name. Only the common facilities are known; any other name yields
+ * LOG_DAEMON. */
 static int facility_of(const char *name)
 {
         static const struct {
@@ -68,8 +70,8 @@ static void write_lines(int fd, const char *lines, size_t n)
                 log_warning("cannot write to log file %s: %m", log_to.path);
 }
 
-/* The file is opened each time, so that its rotation needs no word to us; once for all that is said in one
- * turn, for a large table says something of every server. */
+/* The file is reopened for each flush, so log rotation needs no signal. All lines of one event loop iteration
+ * are written together, because a large table produces a line for every server. */
 void say_all(void)
 {
         if (log_to.gathered == 0)

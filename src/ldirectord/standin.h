@@ -1,13 +1,13 @@
-/* standin.h - haven-ldirectord: what ldirectord is called with, done by haven's director without a cluster.
+/* Declarations shared by the files of haven-ldirectord, a drop-in replacement for ldirectord that runs
+ * haven's director without a cluster.
  *
- * main.c     the command line, and what each command does to the daemon that runs
- * run.c      the daemon: a director, the file it follows, and signals
- * say.c      its log, in ldirectord's words
- * mail.c     the mails that the file asks for
- * post.c     how they go
- * watched.c  the files that are kept of checks
- * cluster.c  whether havend runs this file as a director of its own
- */
+ * main.c      the command line, and the commands that control the running daemon
+ * run.c       the daemon: the director, its configuration file, and signals
+ * say.c       the log, in ldirectord's format
+ * mail.c      the mails that the configuration requests
+ * post.c      mail delivery
+ * watched.c   the monitor files, which record check results
+ * cluster.c   detects whether a director in havend uses the same file */
 #pragma once
 
 #include "director/director.h"
@@ -19,45 +19,48 @@
 #define STANDIN_PATH 256
 
 struct standin {
-        char config[STANDIN_PATH]; /* as it was found, absolute */
-        char name[64];             /* its last part: of the pid file and the log's lines */
+        char config[STANDIN_PATH]; /* absolute path of the configuration file */
+        char name[64];             /* the file's base name, used in the pid file's name and in the log */
         char pid_path[STANDIN_PATH];
-        bool debug;                  /* -d: in the foreground, and its log on standard error */
-        struct ldirectord_file file; /* what the file says, */
-        struct plan plan;            /* and asks for; a director takes it */
-        uint32_t digest;             /* of the file's text */
+        bool debug;                  /* -d: run in the foreground and log to standard error */
+        struct ldirectord_file file; /* the parsed file */
+        struct plan plan;            /* the file's plan, until the director takes ownership of it */
+        uint32_t digest;             /* digest of the file's contents */
 };
 
-/* Reads the file as it is now, instead of what was read. 0; -EINVAL, and it has said why: on standard error
- * with `loud`, else in the log; then all is as it was. */
+/* Reads the configuration file, and replaces `file`, `plan` and `digest`. Returns 0, or -EINVAL with nothing
+ * changed. Errors go to standard error if `loud` is set, and otherwise to the log. */
 int standin_read(struct standin *s, bool loud);
-/* Of the file's text as it is now; 0: it cannot be read. */
+/* Returns the digest of the file's current contents, or 0 if the file is unreadable. */
 uint32_t standin_digest(const struct standin *s);
-/* The daemon. `ready` is a pipe of who started it, which gets a byte once the table is set up; -1: nobody
- * waits. Returns the exit status. */
+/* Runs the daemon, and returns its exit status. `ready` is a pipe to the parent process, or -1. One byte is
+ * written to the pipe after the first attempt to set up the table. */
 int standin_run(struct standin *s, int ready);
-/* The table is let go of: the next daemon may begin, though mails of this one are still on their way. */
+/* Removes this daemon's pid file once it no longer manages the table. A new daemon can then start, even while
+ * this one is still delivering mail. */
 void standin_leave(const struct standin *s);
-/* The same command for another ldirectord, one that `execute` names: what came of it, as by system(3). */
+/* Runs haven-ldirectord with `command` for a configuration that `execute` names, and waits for it. Returns
+ * its exit status, or a nonzero value if it could not run. */
 int standin_execute(const char *config, const char *command);
 void standin_execute_all(const struct ldirectord_file *f, const char *command);
 
 /* --- say.c --- */
 
-/* Where lines go: standard error with `debug`, standard output when supervised, else the file or the facility
- * that `logfile` names. Again after each read. */
+/* Selects the log destination: standard error with `debug`, standard output when supervised, and otherwise
+ * the file or syslog facility that `logfile` names. Must be called again after each standin_read(). */
 void say_open(const struct standin *s);
 void say(const char *format, ...) __attribute__((format(printf, 1, 2)));
-/* Lines for a file are gathered, and written now: before the process waits, calls another or ends. */
+/* Flushes the lines that are buffered for the log file. Must be called before the process waits, forks or
+ * exits. */
 void say_all(void);
-/* "Added real server: 192.0.2.11:80 (192.0.2.240:80) (Weight set to 1)"; "" for what ldirectord has no words.
- */
+/* Size of a change in ldirectord's wording, such as "Added real server: 192.0.2.11:80 (192.0.2.240:80)
+ * (Weight set to 1)". */
 #define SAY_CHANGE 256
 const char *say_change(const struct change *c, const struct plan *p, const char *tag,
                        char text[static SAY_CHANGE]);
-/* Whether the server of the change is the fallback server of its service. */
+/* Returns whether the server of the change is the fallback server of its service. */
 bool change_is_fallback(const struct change *c, const struct plan *p);
-/* "192.0.2.240:80", "7": as ldirectord names a service. */
+/* Formats a service as ldirectord does: "192.0.2.240:80", or "7" for a firewall mark. */
 const char *say_virtual(const struct virtual_key *k, char text[static VIRTUAL_TEXT]);
 
 /* --- mail.c --- */
@@ -68,27 +71,30 @@ enum standin_state { STANDIN_STARTING, STANDIN_RUNNING, STANDIN_STOPPING, STANDI
  * server that is down follow until it returns or is removed from the file. */
 void mail_change(uv_loop_t *loop, const struct ldirectord_file *f, const struct ldirectord_service *v,
                  enum standin_state state, const struct change *c, bool fallback, const char *subject);
-/* A server does not work and is not in the table, but never left it: it was so from the start. Told once. */
+/* Sends one mail about a server that has been down from the start, and therefore was never removed from the
+ * table. */
 void mail_missing(uv_loop_t *loop, const struct ldirectord_file *f, const struct ldirectord_service *v,
                   enum standin_state state, const struct real_server *server);
-/* Time has passed. */
+/* Sends the reminders that are due. Must be called periodically. */
 void mail_again(uv_loop_t *loop, const struct ldirectord_file *f, enum standin_state state);
 
 /* --- post.c --- */
 
 #define SENDMAIL "/usr/sbin/sendmail"
 
-/* A mail, `by_server` as haven-alert reads it, else as sendmail does. Each goes when the one before has
- * arrived, or cannot; the loop stays alive so long. */
+/* Queues a mail. `text` is the input for haven-alert if `by_server` is set, and otherwise for sendmail. Each
+ * mail is sent after the previous one has been delivered or has failed. The event loop stays alive until the
+ * queue is empty. */
 void post_send(uv_loop_t *loop, bool by_server, const char *text);
-/* Whether one is on its way. */
+/* Returns whether a mail is being delivered. */
 bool post_waits(void);
-/* The daemon ends: once a mail is not taken, those behind it are dropped. */
+/* Tells the queue that the daemon is exiting. From then on, one failed delivery discards the remaining
+ * mails. */
 void post_end(void);
 
 /* --- watched.c --- */
 
-/* A line in the service's `monitorfile`, of what the check of that server has to say. */
+/* Appends a line with the result of the server's check to the service's `monitorfile`. */
 void watched_look(const struct ldirectord_service *v, const struct plan_server *planned,
                   const struct check_result *result);
 
@@ -96,13 +102,14 @@ void watched_look(const struct ldirectord_service *v, const struct plan_server *
 
 enum cluster_answer {
         CLUSTER_NONE,
-        CLUSTER_RESTS,   /* on standby, and keeps no table: its group is stopped, or never comes here */
-        CLUSTER_STANDBY, /* keeps one */
+        /* On standby without a table, because the group is stopped or never runs on this node. */
+        CLUSTER_RESTS,
+        CLUSTER_STANDBY, /* on standby with a table */
         CLUSTER_ACTIVE,
-        CLUSTER_SILENT /* havend runs, and does not say */
+        CLUSTER_SILENT /* havend is running, but gave no answer */
 };
-/* Whether a director of this machine's havend follows the file, and its "director web of group shop"; or why
- * havend does not say, if it gives a reason. */
+/* Asks the local havend whether one of its directors uses the file. `who` receives the director's
+ * description, such as "director web of group shop", or havend's error message if there is one. */
 enum cluster_answer cluster_ask(const char *config, char who[static 128]);
-/* Whether a havend runs here at all; costs little. */
+/* Returns whether havend is running on this machine. This test is cheap. */
 bool cluster_is_there(void);

@@ -1,8 +1,7 @@
-/* watched.c - what checks have seen, a line each in the file that a service keeps of it, as ldirectord writes
- * it:
+/* Writes check results to a service's `monitorfile` for haven-ldirectord, one line per result, in
+ * ldirectord's format:
  *
- *     [Sat Nov 21 18:40:00 2026] [4711] negotiate http tcp 192.0.2.11 80 1 masq /index.html OK [up] TEXT
- */
+ *     [Sat Nov 21 18:40:00 2026] [4711] negotiate http tcp 192.0.2.11 80 1 masq /index.html OK [up] TEXT */
 #include "ldirectord/standin.h"
 
 #include <string.h>
@@ -16,8 +15,8 @@ static const char *or_empty(const char *text)
         return text ? text : "";
 }
 
-/* How its server is checked, which is its name there: the parts with colons in between, each run of which
- * becomes a blank; without backslashes. */
+/* Writes the server's name in the monitor file, which describes how the server is checked. The fields are
+ * joined with colons. Each run of colons then becomes a space, and backslashes are removed. */
 static void put_name(const struct ldirectord_service *v, const struct ldirectord_server *s, FILE *to)
 {
         static const char *const types[] = {[LD_NEGOTIATE] = "negotiate",
@@ -56,7 +55,8 @@ static void put_name(const struct ldirectord_service *v, const struct ldirectord
         }
 }
 
-/* What could begin another line or another field is none. */
+/* Writes the result text and ends the line. Characters that could begin another line or field are
+ * percent-encoded. */
 static void put_seen(const char *text, FILE *to)
 {
         for (const char *at = text; *at; at++)
