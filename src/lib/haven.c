@@ -1,4 +1,5 @@
-/* libhaven: reads the page that haven-core writes (page.h), and waits for its change. Of libc alone. */
+/* The implementation of libhaven. It runs in applications, reads the status file that haven-core writes
+ * (page.h), and watches that file for changes. It depends only on libc. */
 #include "haven.h"
 
 #include "lib/lock.h"
@@ -21,34 +22,34 @@
 #include <unistd.h>
 
 #define SOCKET_DEFAULT "/run/haven/haven.sock"
-#define LOOK_AGAIN_US  500000 /* while there is no havend */
-#define POLL_US        100000 /* if the user has no inotify instance or watch left */
+#define LOOK_AGAIN_US  500000 /* Retry interval while havend is not running. */
+#define POLL_US        100000 /* Polling interval if no inotify instance or watch is available. */
 #define GRACE_MS       10000
-#define TRIES          100 /* it changes a few times a minute */
+#define TRIES          100 /* Attempts at a consistent read. The file changes only a few times a minute. */
 
 struct haven {
         char path[PATH_MAX];
         int epoll, timer, notify;
-        int watch;               /* of `notify`; -1: none */
-        int fd;                  /* the page's file; -1: none */
-        const struct page *page; /* NULL: none */
-        size_t size;             /* of the mapping */
+        int watch;               /* The inotify watch in `notify`, or -1. */
+        int fd;                  /* The status file, or -1. */
+        const struct page *page; /* The mapped status file, or NULL. */
+        size_t size;             /* Size of the mapping. */
         struct lock *locks;
-        int64_t wake_us; /* what the timer is set to; 0: it is not */
-        /* what haven_next() has told */
+        int64_t wake_us; /* Expiry time of `timer`; 0 if it is not set. */
+        /* The state of each group as haven_next() last reported it. */
         struct page_group told[PAGE_GROUPS_MAX];
         uint32_t told_count;
 };
 
-/* A page as it was at one moment. */
+/* A consistent snapshot of the status file. */
 struct copy {
-        bool here; /* a havend is, or was so short a time ago that it still counts */
+        bool here; /* havend is running, or stopped so recently that the file is still valid. */
         int64_t now_us, until_us, awake_until_us;
         uint32_t count;
         struct page_group group[PAGE_GROUPS_MAX];
 };
 
-/* Programs were built with these. */
+/* Existing programs depend on this layout. */
 _Static_assert(sizeof(struct haven_role) == 88 && offsetof(struct haven_role, node) == 24, "the ABI");
 _Static_assert(sizeof(struct haven_event) == 120 && offsetof(struct haven_event, role) == 32, "the ABI");
 
@@ -72,7 +73,7 @@ static void page_drop(struct haven *h)
         h->fd = h->watch = -1;
 }
 
-/* Times and groups of before the last boot are nobody's. */
+/* Returns false if the file is from an earlier boot, in which case its times and groups are meaningless. */
 static bool is_of_this_boot(const struct page *p)
 {
         char boot[sizeof(p->boot)] = {0};
@@ -95,7 +96,7 @@ static bool page_is_ours(const struct haven *h)
                h->size >= offsetof(struct page, list) + 2 * (size_t)p->list_size && is_of_this_boot(p);
 }
 
-/* Has the page of that name, if there is one. */
+/* Maps the status file if it exists, unless the current mapping is still valid. */
 static void page_find(struct haven *h)
 {
         struct stat st;
@@ -113,7 +114,7 @@ static void page_find(struct haven *h)
         h->size = (size_t)st.st_size;
         if (!h->page || !page_is_ours(h))
                 page_drop(h);
-        else if (h->notify != -1) /* a file that is deleted changes, too: its links are fewer */
+        else if (h->notify != -1) /* Deleting the file also raises IN_ATTRIB, because its link count drops. */
                 h->watch = inotify_add_watch(h->notify, h->path, IN_ATTRIB | IN_DONT_FOLLOW);
 }
 
@@ -129,6 +130,7 @@ static uint32_t copy_groups(const struct page *p, uint32_t serial, struct page_g
         return count;
 }
 
+/* Takes a snapshot. Retries if haven-core switched lists during the copy. */
 static void page_read(struct haven *h, struct copy *c)
 {
         struct page *p = (struct page *)h->page;
@@ -152,12 +154,13 @@ static void page_read(struct haven *h, struct copy *c)
                 c->group[i].name[HAVEN_NAME_SIZE - 1] = c->group[i].node[HAVEN_NAME_SIZE - 1] = '\0';
 }
 
-/* When that is over nothing is held, whatever the page says. */
+/* Returns the time after which the group counts as not running here, whatever state the file shows. */
 static int64_t until(const struct copy *c, const struct page_group *g)
 {
         return g->everywhere ? c->awake_until_us : c->until_us;
 }
 
+/* Marks the groups whose time has expired as HAVEN_AWAY. */
 static void settle(struct copy *c)
 {
         for (uint32_t i = 0; i < c->count; i++)
@@ -208,7 +211,8 @@ static void wake_at(struct haven *h, int64_t us)
         h->wake_us = us;
 }
 
-/* The core tells of every change but of its own death: that shows in a time that is over. */
+/* Sets the timer for the next expiry or retry. haven-core signals every change except its own failure, which
+ * shows only as an expired time. */
 static void wait_more(struct haven *h, const struct copy *c)
 {
         int64_t due = !c->here ? c->now_us + LOOK_AGAIN_US : h->watch == -1 ? c->now_us + POLL_US : 0;
@@ -250,7 +254,8 @@ static bool tells_more(const struct page_group *a, const struct page_group *b)
         return a->state != b->state || a->token != b->token || strcmp(a->node, b->node) != 0;
 }
 
-/* A group that is in nobody's file any more, or all when havend has gone: away. */
+/* Reports as HAVEN_AWAY a group that has disappeared, because it was removed from the configuration or
+ * because havend has stopped. Returns 1 if there was such a group, otherwise 0. */
 static int tell_gone(struct haven *h, struct copy *c, struct haven_event *e)
 {
         for (uint32_t i = 0; i < h->told_count; i++) {
@@ -275,7 +280,8 @@ int haven_next(struct haven *h, struct haven_event *e)
         struct copy c;
 
         *e = (struct haven_event){0};
-        forget_wakes(h); /* before the page is read: what changes from now on wakes again */
+        /* Do this before reading the file, so that any later change causes another wakeup. */
+        forget_wakes(h);
         page_find(h);
         page_read(h, &c);
         settle(&c);
@@ -283,9 +289,9 @@ int haven_next(struct haven *h, struct haven_event *e)
         for (uint32_t i = 0; i < c.count; i++) {
                 struct page_group *told = find(h->told, h->told_count, c.group[i].name);
                 if (c.group[i].name[0] == '@' || !tells_more(told ? told : &never, &c.group[i]))
-                        continue; /* a lock is no group: haven_lock() tells of it */
+                        continue; /* Names with '@' are locks, which haven_lock() reports. */
                 if (!told && h->told_count == PAGE_GROUPS_MAX)
-                        break; /* those that are gone are told first */
+                        break; /* `told` is full; report the groups that have disappeared first. */
                 *(told ? told : &h->told[h->told_count++]) = c.group[i];
                 memcpy(e->group, c.group[i].name, sizeof(e->group));
                 role_fill(&c, &c.group[i], &e->role);
@@ -315,7 +321,8 @@ int haven_lock(struct haven *h, const char *name, uint32_t grace_ms, struct have
                 l->next = h->locks;
                 h->locks = l;
         }
-        serve(h, l); /* before the page is read: what it gives stands there first */
+        /* Do this before reading the file, because havend records a grant there before it sends the token. */
+        serve(h, l);
         page_find(h);
         page_read(h, &c);
         settle(&c);
@@ -324,12 +331,15 @@ int haven_lock(struct haven *h, const char *name, uint32_t grace_ms, struct have
         if (ours)
                 role_fill(&c, g, ret_role);
         else if (l->token)
-                l->over = true; /* for good, also if that was a moment's: others may have had it */
+                /* The loss is permanent even if it was brief, because another program may have held the
+                 * lock. */
+                l->over = true;
         else if (!l->refused)
                 ret_role->state = HAVEN_STARTING;
         if (l->over)
                 serve(h, l);
-        if (ret_role->state == HAVEN_STARTING) /* "" if it is on its way here */
+        /* The node is "" if the lock is being granted to this handle. */
+        if (ret_role->state == HAVEN_STARTING)
                 memcpy(ret_role->node, l->token ? "" : l->node, l->token ? 1 : sizeof(ret_role->node));
         if (l->fd == -1 && !l->over && !l->refused && (h->wake_us == 0 || l->retry_us < h->wake_us))
                 wake_at(h, l->retry_us);
@@ -393,7 +403,7 @@ static int open_descriptors(struct haven *h)
             epoll_ctl(h->epoll, EPOLL_CTL_ADD, h->timer, &readable) == -1 ||
             (h->notify != -1 && epoll_ctl(h->epoll, EPOLL_CTL_ADD, h->notify, &readable) == -1))
                 return -errno;
-        wake_at(h, 1); /* there is something to tell from the start */
+        wake_at(h, 1); /* Make the descriptor readable, so that the initial state is reported. */
         return 0;
 }
 

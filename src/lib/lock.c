@@ -1,3 +1,5 @@
+/* The client side of the lock protocol in libhaven. It reconnects after a restart of haven-core, and presents
+ * its token to keep the lock. */
 #include "lib/lock.h"
 
 #include <errno.h>
@@ -10,7 +12,7 @@
 #include <unistd.h>
 
 #define SOCKET_NAME "locks.sock"
-#define RETRY_US    100000 /* a core that follows another is there after some tens of milliseconds */
+#define RETRY_US    100000 /* A restarted haven-core is ready after a few tens of milliseconds. */
 #define NAME_SIGNS  "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-"
 
 struct lock *lock_new(const char *name, uint32_t grace_ms)
@@ -31,7 +33,7 @@ struct lock *lock_new(const char *name, uint32_t grace_ms)
 static void hang_up(struct lock *l)
 {
         if (l->fd != -1)
-                close(l->fd); /* and so it wakes nobody any more */
+                close(l->fd); /* This also removes the descriptor from the epoll set. */
         l->fd = -1;
         l->used = 0;
 }
@@ -42,7 +44,8 @@ void lock_free(struct lock *l)
         free(l);
 }
 
-/* The text behind `key` in one of havend's own lines; false: it is not in it. */
+/* Extracts the string member `key` from a line, and returns false if it is missing. Handles only the JSON
+ * that havend writes. */
 static bool value_of(const char *line, const char *key, char *text, size_t size)
 {
         char quoted[24];
@@ -76,7 +79,7 @@ static void hear(struct lock *l, const char *line)
                 l->token = strtoull(token, NULL, 10);
 }
 
-/* False: it has hung up. */
+/* Reads and processes all pending lines. Returns false if the connection has ended. */
 static bool listen_to(struct lock *l)
 {
         for (;;) {
@@ -92,7 +95,7 @@ static bool listen_to(struct lock *l)
                         memmove(l->line, end + 1, l->used + 1);
                 }
                 if (l->used == sizeof(l->line) - 1)
-                        return false; /* havend says nothing as long */
+                        return false; /* havend never sends such a long line. */
         }
 }
 

@@ -1,4 +1,5 @@
-/* lock.h - the connection by which a program has one lock; for libhaven alone. What is said on it: src/core/locks.c. */
+/* The connection to haven-core through which a program requests and holds one lock. Private to libhaven.
+ * src/core/locks.c describes the protocol. */
 #pragma once
 
 #include "haven.h"
@@ -10,22 +11,22 @@
 
 struct lock {
         struct lock *next;
-        char name[HAVEN_NAME_SIZE]; /* as it stands in the page: with a mark before it */
+        char name[HAVEN_NAME_SIZE]; /* The name as in the status file, with a leading '@'. */
         uint32_t grace_ms;
-        int fd;           /* -1: none */
-        int64_t retry_us; /* of CLOCK_BOOTTIME: when to connect next */
-        uint64_t token;   /* 0: it was not given to us yet */
-        bool over;        /* it was given, and is gone: for good */
+        int fd;           /* -1 if not connected. */
+        int64_t retry_us; /* Time of the next connection attempt (CLOCK_BOOTTIME). */
+        uint64_t token;   /* 0 until the lock is granted. */
+        bool over;        /* The lock was granted and has been lost permanently. */
         bool refused;
-        char node[HAVEN_NAME_SIZE]; /* who has it while we wait; "" */
-        char text[LOCK_TEXT];       /* what havend said when it refused */
+        char node[HAVEN_NAME_SIZE]; /* The holder's node while this program waits, or "". */
+        char text[LOCK_TEXT];       /* havend's reason for a refusal. */
         size_t used;
         char line[2 * LOCK_TEXT];
 };
 
-/* NULL: no memory, or that is no name. */
+/* Returns a new lock request, or NULL if the name is invalid or memory is exhausted. */
 struct lock *lock_new(const char *name, uint32_t grace_ms);
 void lock_free(struct lock *l);
-/* Reads what has been said, and connects where that is due: to the socket in `directory`, whose descriptor then wakes
- * `epoll`. Never waits. */
+/* Connects to the socket in `directory` if an attempt is due, adds the connection to `epoll`, and reads any
+ * pending messages. Never blocks. */
 void lock_serve(struct lock *l, const char *directory, int epoll, int64_t now_us);

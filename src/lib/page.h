@@ -1,10 +1,10 @@
-/* page.h - the file "roles" in the run directory: what this node holds, written by haven-core and mapped by
- * libhaven. So whoever asks disturbs nobody, gets an answer while the core is being replaced, and finds a
- * lease that has ended when havend is dead.
+/* The layout of the status file "roles" in the run directory, which shows what this node runs. haven-core
+ * writes the file, and libhaven maps it. Readers therefore put no load on haven-core, get an answer while
+ * haven-core restarts, and see an expired lease if havend has died.
  *
- * Programs of other releases read it: fields are only added, at the end of struct page_group and struct
- * page_list, whose sizes stand in the page, or in `room`. What cannot be understood by an earlier library
- * gets another magic. */
+ * Programs built with other releases read the file. Fields may only be added: at the end of struct page_group
+ * or struct page_list, whose sizes are stored in the file, or in `room`. A change that an earlier library
+ * cannot understand requires a new magic number. */
 #pragma once
 
 #include "haven.h"
@@ -21,9 +21,9 @@
 struct page_group {
         char name[HAVEN_NAME_SIZE];
         char node[HAVEN_NAME_SIZE];
-        uint32_t state; /* enum haven_state */
+        uint32_t state; /* An enum haven_state. */
         uint32_t everywhere;
-        uint64_t token; /* the epoch: its term above, its number below */
+        uint64_t token; /* The epoch: the term in the high bits, and the number in the low bits. */
 };
 
 struct page_list {
@@ -34,15 +34,18 @@ struct page_list {
 
 struct page {
         uint64_t magic;
-        uint32_t group_size;     /* from one group to the next, */
-        uint32_t list_size;      /* and from one list to the other */
-        _Atomic uint32_t serial; /* list[serial % 2] counts; the other one is being written, or is over */
-        char boot[40];           /* of the kernel: times of another one mean nothing */
+        uint32_t group_size;     /* Size of a struct page_group as written. */
+        uint32_t list_size;      /* Size of a struct page_list as written. */
+        _Atomic uint32_t serial; /* list[serial % 2] is current; the other list is stale or being written. */
+        char boot[40];           /* The kernel's boot ID. Times from another boot are meaningless. */
         char reserved[4];
-        _Atomic int64_t until_us; /* what is held is let go of by then, unless this has grown by then */
-        /* The core means to have woken by then: what runs everywhere, under no lease, is believed so long. */
+        /* The node releases its groups by this time, unless the time is extended first. */
+        _Atomic int64_t until_us;
+        /* haven-core intends to wake up by this time. The state of `everywhere` groups, which need no lease,
+         * is valid until then. */
         _Atomic int64_t awake_until_us;
-        char cgroup_root[PAGE_PATH]; /* every cgroup below it is killed at the lease's end; "" none */
+        /* All cgroups below this one are killed when the lease expires; "" if there is none. */
+        char cgroup_root[PAGE_PATH];
         uint8_t room[256];
         struct page_list list[2];
 };
