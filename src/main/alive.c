@@ -1,3 +1,4 @@
+/* Detects a running havend from its lock file, for clients of the control socket. */
 #include "main/alive.h"
 
 #include "base/text.h"
@@ -14,7 +15,8 @@
 
 #define TRY_EACH_US 20000
 
-/* By its lock file. That is not locked here, not even for a moment: one that starts just then would give up. */
+/* The PID is read from the lock file. The lock itself is not tested, not even briefly, because a havend that
+ * started at that moment would fail to get the lock and exit. */
 bool havend_lives(const char *socket_path)
 {
         char path[PATH_SIZE], directory[PATH_SIZE], name[16] = "";

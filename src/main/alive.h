@@ -1,15 +1,17 @@
-/* alive.h - whether there is a havend, also while nobody listens at its socket. */
+/* Lets a client find out whether havend is running, even while no process is listening on the control
+ * socket. */
 #pragma once
 
 #include "base/instant.h"
 
 #include <stdbool.h>
 
-/* Of the run directory that `socket_path` is in. Only root can find out; for others there is none. */
+/* Returns whether a havend is using the run directory that contains `socket_path`. Only root can read the
+ * lock file, so the result is false for other users. */
 bool havend_lives(const char *socket_path);
 
-/* connect(2) to `socket_path`. Waits up to `patience` where a havend lives and does not listen yet: it starts, or one core
- * follows another. 0, or an errno. */
+/* Connects `fd` to `socket_path`. If havend is running but not listening, because it is starting or
+ * haven-core is being restarted, retries for up to `patience`. Returns 0 or a positive errno. */
 int havend_connect(int fd, const char *socket_path, span patience);
 
 /* Whether havend has exited there and left the groups running. */

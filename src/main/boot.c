@@ -1,3 +1,5 @@
+/* Reads and writes the boot count, which counts the starts of havend on this node. The functions are declared
+ * in state.h. */
 #include "base/file.h"
 #include "main/paths.h"
 #include "main/state.h"
@@ -8,7 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define BOOT_TEXT 24 /* 20 digits, a newline, the end */
+#define BOOT_TEXT 24 /* 20 digits, a newline and the NUL */
 
 static int boot_parse(const char *text, uint64_t *ret_boot)
 {
@@ -48,7 +50,7 @@ int state_boot_write(const char *dir, uint64_t boot)
                 return error;
         int n = snprintf(text, sizeof(text), "%" PRIu64 "\n", boot);
         error = file_rewrite(path, text, (size_t)n, sizeof(text), 0600);
-        /* the disk was full before blocks could be kept */
+        /* If the disk was already full before spare blocks could be reserved, overwrite the file in place. */
         return error == -ENOSPC || error == -EDQUOT ? file_overwrite(path, text, (size_t)n) : error;
 }
 

@@ -1,3 +1,5 @@
+/* haven-core's side of the communication with the supervisor, and two helper functions that both processes
+ * use. */
 #include "main/inherit.h"
 
 #include "base/text.h"
@@ -55,8 +57,9 @@ void inheritance_renew(const struct inheritance *in, instant lease_end)
 {
         bool was_detached = ledger_is_detached(in->ledger);
 
-        ledger_lease_set(in->ledger, lease_end); /* first: who wakes reads it */
-        if (was_detached)                        /* the supervisor may be about to disarm the timer */
+        /* Write this first, because the supervisor reads it when it wakes. */
+        ledger_lease_set(in->ledger, lease_end);
+        if (was_detached) /* the supervisor may be about to disarm the timer */
                 eventfd_write(in->ledger->watch_fd, 1);
         if (in->lease_fd != -1)
                 timer_set(in->lease_fd, instant_add(lease_end, LEASE_OVERDUE));
@@ -67,7 +70,7 @@ int inheritance_say(const struct inheritance *in, const char *line)
         char text[32];
         int n = snprintf(text, sizeof(text), "%s\n", line);
 
-        /* a handful of bytes: they fit the socket's buffer whole */
+        /* The line is so short that it always fits into the socket's buffer. */
         return send(in->control_fd, text, (size_t)n, MSG_NOSIGNAL | MSG_DONTWAIT) == -1 ? -errno : 0;
 }
 
@@ -77,7 +80,7 @@ void timer_set(int fd, instant due)
 
         if (due.us != INSTANT_NEVER.us) {
                 spec.it_value.tv_sec = due.us / 1000000;
-                spec.it_value.tv_nsec = due.us % 1000000 * 1000 + 1; /* never zero, which would disarm it */
+                spec.it_value.tv_nsec = due.us % 1000000 * 1000 + 1; /* Zero would disarm the timer. */
         }
         timerfd_settime(fd, TFD_TIMER_ABSTIME, &spec, NULL);
 }

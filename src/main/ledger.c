@@ -1,3 +1,5 @@
+/* Creates and maps the shared memory state, and changes the states of its entries. Both the supervisor and
+ * haven-core use this code. */
 #include "main/ledger.h"
 
 #include <errno.h>
@@ -8,17 +10,18 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* Two processes share these words: an atomic that needs a lock would need one that both see. */
+/* Two processes share these fields. An atomic type that is implemented with a lock would not work, because
+ * each process would have its own lock. */
 _Static_assert(ATOMIC_INT_LOCK_FREE == 2 && ATOMIC_LLONG_LOCK_FREE == 2,
                "the ledger's words must be lock-free");
-/* where earlier releases have put it */
+/* These offsets are fixed by earlier releases. */
 _Static_assert(offsetof(struct ledger, group) == 572 && offsetof(struct ledger, group_data) == 9532 &&
                        offsetof(struct ledger, heard) == 9904 && offsetof(struct ledger, copies) == 9920 &&
                        offsetof(struct ledger, lock) == 9920 + GROUPS_MAX * 24 + 1,
                "the ledger only grows, at its end");
 _Static_assert(sizeof(struct ledger) <= LEDGER_BYTES, "the ledger has outgrown the memory of older releases");
 
-/* NULL with errno set. */
+/* Returns NULL and sets errno on failure. */
 static struct ledger *map(int fd)
 {
         void *l = mmap(NULL, LEDGER_BYTES, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
@@ -33,7 +36,8 @@ int ledger_create(uint64_t boot, struct ledger **ret_ledger, int *ret_fd)
 
         if (fd == -1)
                 return -errno;
-        /* sealed: no process that has the descriptor can shrink it under the other's feet */
+        /* The seals keep any process with the descriptor from shrinking the file while another one uses
+         * it. */
         if (ftruncate(fd, LEDGER_BYTES) == 0 &&
             fcntl(fd, F_ADD_SEALS, F_SEAL_SHRINK | F_SEAL_GROW | F_SEAL_SEAL) == 0)
                 l = map(fd);
@@ -69,7 +73,7 @@ int ledger_map(int fd, struct ledger **ret_ledger)
                 ledger_unmap(l);
                 return -EBADMSG;
         }
-        l->version = LEDGER_VERSION; /* what the earlier layout had not is zero */
+        l->version = LEDGER_VERSION; /* The fields that the earlier layout lacked are zero. */
         *ret_ledger = l;
         return 0;
 }
@@ -92,11 +96,11 @@ static bool epoch_newer(struct epoch a, struct epoch b)
         return a.term != b.term ? a.term > b.term : a.n > b.n;
 }
 
-/* The supervisor sleeps without a timer while nothing is held. */
+/* The supervisor sets no lease timer while nothing is held, so it must be woken when that changes. */
 static void wake_supervisor(const struct ledger *l)
 {
         if (l->watch_fd != -1)
-                eventfd_write(l->watch_fd, 1); /* fails only when it is full, that is, noticed already */
+                eventfd_write(l->watch_fd, 1); /* This fails only if a wakeup is already pending. */
 }
 
 static bool goes_before(const struct ledger *l, const struct ledger_group *a, const struct ledger_group *b)
@@ -109,9 +113,10 @@ static bool goes_before(const struct ledger *l, const struct ledger_group *a, co
                            (struct epoch){a->sealed_term, a->sealed_n});
 }
 
-/* Of a group that is not held and whose last epoch is the oldest: most likely gone from the configuration. If
- * it is not, the core writes what it seals anew with its next turn. Locks go before all groups: new ones come every day, and
- * the newest epoch of them all stands for each (rule 36). */
+/* Chooses an entry to reuse among those that are not held, or returns NULL. The group with the oldest sealed
+ * epoch is the most likely to have been removed from the configuration. If it is still configured, haven-core
+ * writes its sealed epoch again in the next turn. Locks are reused before any group, because new locks appear
+ * all the time, and the newest sealed epoch of all locks applies to each of them (rule 36). */
 static struct ledger_group *oldest_free(struct ledger *l)
 {
         struct ledger_group *oldest = NULL;
@@ -182,7 +187,7 @@ struct epoch ledger_group_sealed(struct ledger_group *g)
         struct epoch sealed = {g->sealed_term, g->sealed_n};
         struct epoch held = {g->epoch_term, g->epoch_n};
 
-        /* whoever began the release may have died before it wrote the seal */
+        /* The process that began the release may have died before it sealed the epoch. */
         if (ledger_state(&g->state) == LEDGER_RELEASING && epoch_newer(held, sealed))
                 return held;
         return sealed;

@@ -1,13 +1,16 @@
-/* ledger.h - what this node has promised and what it holds, in memory of the supervisor.
+/* The shared memory state (the "ledger"): what this node has promised to the cluster, and which groups and
+ * addresses it holds.
  *
- * The supervisor makes it (memfd, shared), the core writes it before a message leaves (rules.md rule 5), a
- * restarted core goes on from it, and the supervisor releases by it when the lease has run out and the core
- * has not (rule 18). Plain words, atomics where both sides write. Nothing in it is a pointer.
+ * The supervisor creates the ledger in a memfd and shares it with haven-core. haven-core updates it before
+ * sending a message (docs/rules.md, rule 5), and a restarted haven-core continues from it. If the lease
+ * expires and haven-core has not released the resources, the supervisor releases those that the ledger lists
+ * (rule 18). Fields that both processes write are atomic. The ledger contains no pointers.
  *
- * It outlives `haven restart`, so a later release must read what an earlier one has made: its layout only
- * grows, at the end of struct ledger, into memory that is there and zero; LEDGER_VERSION goes up with each
- * such change, and zero must mean to the later what the earlier did. A release refuses a ledger of a later
- * layout: the way back is to stop and start havend. */
+ * The ledger survives `haven restart`, so a later release must be able to read the ledger of an earlier one.
+ * New fields may only be appended to struct ledger, where the memory already exists and is zero. Each such
+ * change increments LEDGER_VERSION, and a zero in a new field must select the behavior of the earlier
+ * release. A release refuses a ledger with a later layout, so a downgrade requires stopping and starting
+ * havend. */
 #pragma once
 
 #include "base/instant.h"
@@ -21,16 +24,21 @@
 
 #define LEDGER_MAGIC          0x4841564eu
 #define LEDGER_VERSION        8
-#define LEDGER_BYTES          65536 /* of the memory, whatever the version; untouched pages cost nothing */
-#define LEDGER_ADDRESSES_MAX  256   /* where earlier releases look for them, */
-#define LEDGER_MORE           768   /* and those that came later; see ledger_addresses() */
+#define LEDGER_BYTES          65536 /* size of the memory in all versions; untouched pages cost nothing */
+#define LEDGER_ADDRESSES_MAX  256   /* entries in `address`, which all releases know */
+#define LEDGER_MORE           768   /* entries in `more`; see ledger_addresses() */
 #define LEDGER_WATCHDOG_ARMED 1
-#define LEDGER_RESET_STOP     1 /* why the machine is to be reset: a group does not stop; */
-#define LEDGER_RESET_PILL     2 /* another node wants it off, and it took the pill */
+#define LEDGER_RESET_STOP     1 /* reason for a reset: a group has failed to stop */
+#define LEDGER_RESET_PILL     2 /* reason for a reset: this node has received a poison pill */
 #define LEDGER_PATH           512
 
-/* Per entry, changed by compare-and-swap only: FREE -> HELD by the core; HELD -> RELEASING by whoever begins
- * to release; RELEASING -> FREE when it is gone. Nothing goes from RELEASING to HELD. */
+/* The state of a group or address entry. It is changed only by compare-and-swap:
+ *
+ *   FREE -> HELD        by haven-core
+ *   HELD -> RELEASING   by the process that begins the release
+ *   RELEASING -> FREE   when the resource is gone
+ *
+ * An entry never returns from RELEASING to HELD. */
 enum ledger_hold { LEDGER_FREE, LEDGER_HELD, LEDGER_RELEASING };
 
 struct ledger_address {
@@ -41,14 +49,15 @@ struct ledger_address {
 };
 
 struct ledger_group {
-        uint32_t group;                 /* text_id; 0: unused entry */
+        uint32_t group;                 /* text_id() of the name; 0: unused entry */
         _Atomic uint32_t state;         /* enum ledger_hold */
-        uint32_t epoch_term, epoch_n;   /* held */
-        uint32_t sealed_term, sealed_n; /* the highest epoch sealed */
-        uint32_t hold;                  /* enum hold_state of message.h, for the core that adopts */
+        uint32_t epoch_term, epoch_n;   /* the epoch in which the group is or was last held */
+        uint32_t sealed_term, sealed_n; /* the highest epoch that has ended (rule 12) */
+        uint32_t hold;                  /* enum hold_state (message.h), for the next haven-core */
 };
 
-/* Of a group with copies, under the epoch that it holds: struct copies_promise of cluster.h. */
+/* The struct copies_promise (cluster.h) of a group with replicated data. It belongs to the epoch in which the
+ * group is held. */
 /* Here and below, _Alignas(8) gives 32-bit x86 the layout of the other architectures. */
 struct ledger_copies {
         _Alignas(8) uint64_t asked, wait;
@@ -58,57 +67,68 @@ struct ledger_copies {
 struct ledger {
         uint32_t magic;
         uint32_t version;
-        uint64_t boot;                /* incarnation of the supervisor; 0: it has no valid state */
-        uint32_t core;                /* how many cores it has started */
-        _Atomic int64_t lease_end_us; /* CLOCK_BOOTTIME; the supervisor acts on it, the core extends it */
-        /* the promise; written by the core alone, read by the next core only */
+        uint64_t boot; /* the supervisor's boot count; 0: the node has no valid state */
+        uint32_t core; /* number of haven-core processes that the supervisor has started */
+        /* End of the lease in CLOCK_BOOTTIME. haven-core extends it, and the supervisor enforces it. */
+        _Atomic int64_t lease_end_us;
+        /* The promise (struct cluster_promise). haven-core writes it, and only the next haven-core reads
+         * it. */
         uint32_t term;
-        _Alignas(8) int64_t
-                last_answer_us; /* initialised by the supervisor to "may have promised until now" */
+        /* Initially the supervisor's start time, because the node may have acknowledged a leader until
+         * then. */
+        _Alignas(8) int64_t last_answer_us;
         bool leading;
-        _Atomic uint32_t
-                released; /* the supervisor released everything at lease end: count, for the events */
-        int32_t watch_fd; /* eventfd with the same number in both: a hold wakes the supervisor; -1: none */
-        char cgroup_root[LEDGER_PATH]; /* every cgroup below it is killed at lease end; "" if none */
+        /* How often the supervisor has released everything by force. */
+        _Atomic uint32_t released;
+        /* An eventfd with which haven-core wakes the supervisor, for example when it begins to hold
+         * something. It has the same number in both processes; -1 if there is none. */
+        int32_t watch_fd;
+        /* All processes below this cgroup are killed in a forced release; "" if there is none. */
+        char cgroup_root[LEDGER_PATH];
         struct ledger_group group[GROUPS_MAX];
         struct ledger_address address[LEDGER_ADDRESSES_MAX];
-        /* version 2 */
-        uint8_t group_data[GROUPS_MAX]; /* of group[i]: exclusive in its data; written by the core */
-        char watchdog_device[256];      /* wanted by the core... */
+        /* Added in version 2. */
+        uint8_t group_data[GROUPS_MAX]; /* group[i] has exclusive data; written by haven-core */
+        char watchdog_device[256];      /* The watchdog device and timeout that haven-core requests. */
         uint32_t watchdog_timeout_s;
-        _Atomic uint32_t watchdog_wanted; /* ...once nothing is left of earlier boots */
-        _Atomic int32_t watchdog_state;   /* LEDGER_WATCHDOG_ARMED, 0 not tried, or a negative errno */
-        uint32_t watchdog_armed_s;        /* its real time; the supervisor's, as are these two */
+        /* Set by haven-core when nothing is left running from an earlier havend. */
+        _Atomic uint32_t watchdog_wanted;
+        /* LEDGER_WATCHDOG_ARMED, LEDGER_WATCHDOG_LOOSE (watchdog.h), 0 if arming has not been tried, or a
+         * negative errno. The supervisor writes this field and the next two. */
+        _Atomic int32_t watchdog_state;
+        uint32_t watchdog_armed_s; /* the timeout that the device actually uses */
         char watchdog_identity[32];
-        _Atomic uint32_t reset_wanted; /* LEDGER_RESET_...; 0: no. The core's, or haven-pill's */
-        /* version 3 */
-        _Alignas(8) uint64_t
-                heard; /* part of the promise: bit i, node i was heard since the supervisor started */
-        _Atomic int64_t
-                turn_due_us; /* by then the core means to have woken again; 0: it has not said so yet */
-        /* version 4 */
-        struct ledger_copies copies[GROUPS_MAX]; /* of group[i]; part of the promise */
-        /* version 5 */
+        _Atomic uint32_t reset_wanted; /* LEDGER_RESET_* or 0; set by haven-core or haven-pill */
+        /* Added in version 3. */
+        /* Part of the promise. Bit i: a message from node i has arrived since the supervisor started. */
+        _Alignas(8) uint64_t heard;
+        /* The time by which haven-core plans to wake up again; 0 if it has not set one yet. */
+        _Atomic int64_t turn_due_us;
+        /* Added in version 4. */
+        struct ledger_copies copies[GROUPS_MAX]; /* for group[i]; part of the promise */
+        /* Added in version 5. */
         bool abreast; /* part of the promise */
-        /* version 6 */
-        char lock[GROUPS_MAX][DOCUMENT_NAME]; /* of group[i]: its name, if it is a lock */
-        /* version 7 */
-        uint32_t looks_at_more; /* the supervisor releases `more`, too; an earlier one does not know of it */
+        /* Added in version 6. */
+        char lock[GROUPS_MAX][DOCUMENT_NAME]; /* name of group[i] if it is a lock */
+        /* Added in version 7. */
+        uint32_t looks_at_more; /* the supervisor knows `more`; earlier releases do not */
         struct ledger_address more[LEDGER_MORE];
         /* version 8; from here on, a lease_end_us of INSTANT_NEVER means that the node is detached (rule 39) */
         bool can_detach;       /* the supervisor understands SAY_DETACHED */
         bool watchdog_disarms; /* the armed watchdog can be switched off */
 };
 
-/* The supervisor's side. Makes it in a sealed memfd (close-on-exec: the child that becomes the core clears
- * that). The promise in it starts as "may have promised until now". 0 or a negative errno. */
+/* Creates the ledger in a sealed memfd. Called by the supervisor. The descriptor is close-on-exec, and the
+ * child that becomes haven-core clears that flag. Returns 0 or a negative errno. */
 int ledger_create(uint64_t boot, struct ledger **ret_ledger, int *ret_fd);
-/* The core's side, and a later supervisor's in the place of the one that made it. 0, -EBADMSG if it is no
- * ledger or one of a later layout, or another negative errno. */
+/* Maps an existing ledger, and raises its version to LEDGER_VERSION. Called by haven-core, and by a new
+ * supervisor after `haven restart`. Returns 0, -EBADMSG if the file is not a ledger or has a later layout, or
+ * another negative errno. */
 int ledger_map(int fd, struct ledger **ret_ledger);
 void ledger_unmap(struct ledger *l);
 
-/* Extend before the first hold: what is held under a lease that is over is released at once. */
+/* Sets the end of the lease. The lease must be extended before anything is held, because the supervisor
+ * immediately releases whatever is held under an expired lease. */
 static inline void ledger_lease_set(struct ledger *l, instant end)
 {
         atomic_store_explicit(&l->lease_end_us, end.us, memory_order_release);
@@ -134,26 +154,30 @@ static inline enum ledger_hold ledger_state(_Atomic uint32_t *state)
         return (enum ledger_hold)atomic_load_explicit(state, memory_order_acquire);
 }
 
-/* Finds the group's entry or makes one, if need be in the place of a group that is not held; NULL when all
- * are. The core alone calls it. */
+/* Returns the group's entry, and creates it if necessary. If the table is full, the entry of a group that is
+ * not held is reused. Returns NULL if all entries are in use. Only haven-core calls this. */
 struct ledger_group *ledger_group(struct ledger *l, uint32_t group);
-/* What belongs to it as an owner of copies. */
+/* Returns the replication state that belongs to the entry. */
 struct ledger_copies *ledger_group_copies(struct ledger *l, const struct ledger_group *g);
-/* FREE -> HELD under this epoch, and wakes the supervisor: before anything exclusive is started. True also
- * if it is held under this epoch already. False: being released, held under another epoch, or the epoch is
- * sealed. */
+/* Changes the entry from FREE to HELD in this epoch, and wakes the supervisor. Must be called before any
+ * exclusive resource is started. Also returns true if the group is already held in this epoch. Returns false
+ * if the group is being released or is held in another epoch, or if the epoch is sealed. */
 bool ledger_group_hold(struct ledger *l, struct ledger_group *g, struct epoch epoch);
-/* HELD -> RELEASING; the epoch is sealed. False if it was not HELD: somebody else releases, or nobody need.
- */
+/* Changes the entry from HELD to RELEASING, and seals its epoch. Returns false if the entry was not HELD,
+ * which means that the release has already begun or is unnecessary. */
 bool ledger_group_release_begin(struct ledger_group *g);
-/* RELEASING -> FREE, when everything of it has stopped. False if it was not RELEASING. */
+/* Changes the entry from RELEASING to FREE, after all resources of the group have stopped. Returns false if
+ * the entry was not RELEASING. */
 bool ledger_group_free(struct ledger_group *g);
-/* Seals an epoch that was perhaps never held (rule 17). Sealed epochs only grow. */
+/* Seals an epoch, so that the group is never started in it. The epoch need not have been held (rule 17). The
+ * sealed epoch never decreases. */
 void ledger_group_seal(struct ledger_group *g, struct epoch epoch);
-/* The highest epoch that must never be started again; that of a release under way included. */
+/* Returns the highest epoch that must never be started again. This includes the epoch of a release in
+ * progress. */
 struct epoch ledger_group_sealed(struct ledger_group *g);
 
-/* How many entries for addresses the supervisor looks at; and the i-th of them. */
+/* Returns the number of address entries that the running supervisor knows. ledger_address() returns the entry
+ * with a given index. */
 static inline size_t ledger_addresses(const struct ledger *l)
 {
         return LEDGER_ADDRESSES_MAX + (l->looks_at_more ? LEDGER_MORE : 0);
@@ -163,15 +187,16 @@ static inline struct ledger_address *ledger_address(struct ledger *l, size_t i)
         return i < LEDGER_ADDRESSES_MAX ? &l->address[i] : &l->more[i - LEDGER_ADDRESSES_MAX];
 }
 
-/* As for groups; the core alone holds. NULL: the address is being released, or the ledger is full. An entry
- * that holds it already is returned as it is. */
+/* Marks an address as HELD, like ledger_group_hold(). Only haven-core calls this. Returns the entry, which is
+ * unchanged if the address was already held. Returns NULL if the address is being released or the table is
+ * full. */
 struct ledger_address *ledger_address_hold(struct ledger *l, const struct ip *ip, uint8_t prefix,
                                            uint32_t ifindex);
-/* The entry that is not FREE and has this address; NULL if none. */
+/* Returns the entry for this address that is not FREE, or NULL. */
 struct ledger_address *ledger_address_find(struct ledger *l, const struct ip *ip, uint8_t prefix,
                                            uint32_t ifindex);
 bool ledger_address_release_begin(struct ledger_address *a);
 bool ledger_address_free(struct ledger_address *a);
 
-/* Whether anything is HELD. */
+/* Returns whether any group or address is HELD. */
 bool ledger_holds(struct ledger *l);

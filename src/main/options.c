@@ -1,3 +1,4 @@
+/* Parses and rebuilds the command line of havend and haven-core. */
 #include "main/options.h"
 
 #include "base/text.h"
@@ -79,9 +80,9 @@ static enum options_result defaults(struct options *o, FILE *errors)
         char host[HOST_NAME_MAX + 1] = "";
 
         if (o->node[0] == '\0') {
-                gethostname(host, sizeof(host) - 1); /* fails only for a buffer that is too small */
+                gethostname(host, sizeof(host) - 1); /* This fails only if the buffer is too small. */
                 if (strlen(host) >= NAME_SIZE)
-                        host[strcspn(host, ".")] = '\0'; /* a node may be called by it without its domain */
+                        host[strcspn(host, ".")] = '\0'; /* A node can be named without its domain. */
                 if (!take_node(host, o->node, errors))
                         return OPTIONS_WRONG;
         }
@@ -95,7 +96,7 @@ enum options_result options_parse(int argc, char **argv, FILE *out, FILE *errors
         bool good = true;
         int option;
 
-        optind = 0; /* glibc: start anew, for tests that parse more than once */
+        optind = 0; /* Resets glibc's parser, for tests that parse more than once. */
         opterr = 0;
         while ((option = getopt_long(argc, argv, ":c:n:fh", longs, NULL)) != -1) {
                 switch (option) {

@@ -1,4 +1,4 @@
-/* options.h - the command line of havend; the core is started with the same one. */
+/* The command line of havend. haven-core is started with the same options. */
 #pragma once
 
 #include "config/config.h"
@@ -9,24 +9,28 @@
 
 struct options {
         char config[PATH_SIZE];
-        char node[NAME_SIZE]; /* default: the host's name */
+        char node[NAME_SIZE]; /* default: the host name */
         bool foreground;
-        unsigned ledger_layout; /* --can-take-over: only say whether we would go on from such a ledger; else 0
-                                 */
+        /* The argument of --can-take-over, or 0. If it is set, the program only tests whether it could take
+         * over shared memory with this layout version. */
+        unsigned ledger_layout;
         char run_dir[PATH_SIZE];
         char state_dir[PATH_SIZE];
 };
 
 enum options_result {
         OPTIONS_RUN,
-        OPTIONS_DONE,  /* --help or --version has been answered: exit with 0 */
-        OPTIONS_WRONG, /* `errors` has been told what is wrong: exit with HAVEND_EXIT_CONFIG */
+        OPTIONS_DONE,  /* --help or --version has been handled; exit with status 0 */
+        OPTIONS_WRONG, /* an error was printed; exit with HAVEND_EXIT_CONFIG */
 };
 
-/* Paths come out absolute. Uses getopt_long(3), hence its globals. */
+/* Parses the command line, and makes all paths absolute. Uses getopt_long(3), and therefore changes its
+ * global variables. */
 enum options_result options_parse(int argc, char **argv, FILE *out, FILE *errors,
                                   struct options *ret_options);
 
-/* The arguments that make options_parse() return the same; they point into `o`. */
+/* Size of the array for options_argv(). */
 #define OPTIONS_ARGV 14
+/* Builds a NULL-terminated argument vector from which options_parse() returns the same options. The elements
+ * point into `o` or to static storage. */
 void options_argv(const struct options *o, const char *program, char *argv[static OPTIONS_ARGV]);

@@ -1,3 +1,4 @@
+/* Builds the paths of haven's files and programs. */
 #include "main/paths.h"
 
 #include "base/own.h"

@@ -1,3 +1,4 @@
+/* Reads, writes and initializes the state file. Used by haven-core and by the command-line tool. */
 #include "main/state.h"
 
 #include "base/bytes.h"
@@ -18,20 +19,22 @@
 #include <time.h>
 #include <unistd.h>
 
-/* The file `cluster`, big-endian:
+/* Format of the file `cluster`. All numbers are big-endian.
  *
- *   magic u32 "HVST" · version u16 · length of the rest but the hash u32
- *   fields (bytes.h) by enum state_field, in any order
- *   hash: BLAKE2b of everything before it, 16 bytes (a torn or flipped disk block, not an attacker)
+ *   header   magic u32 "HVST", version u16, length of the fields u32
+ *   fields   tagged with enum state_field, in any order (see bytes.h)
+ *   hash     16 bytes of BLAKE2b over everything before it
  *
- * To say more, a release adds a field at the end of the enum. One that does not know it passes over it,
- * unless its tag has the bit FIELD_REQUIRED: then it has no valid state rather than half of one (rules.md
- * rule 6). What an older release does not know it does not write again. */
+ * The hash detects torn or corrupted disk blocks, and is no protection against an attacker.
+ *
+ * A release extends the format by adding a field at the end of the enum. An older release skips an unknown
+ * field, and drops it when it writes the file again. If the tag has the bit FIELD_REQUIRED, the older release
+ * treats the whole state as invalid instead of using a part of it (docs/rules.md, rule 6). */
 #define STATE_MAGIC    0x48565354u
 #define STATE_VERSION  1
 #define STATE_HEADER   10
 #define STATE_HASH     16
-#define STATE_BLOCK    4096 /* a file that keeps its length is written in place */
+#define STATE_BLOCK    4096 /* Padding unit. A file whose length does not change can be written in place. */
 #define FIELD_REQUIRED 0x80
 #define STATE_BYTES    (STATE_HEADER + NAME_SIZE + 96 + DOCUMENT_BYTES_MAX + STATE_HASH)
 
@@ -40,15 +43,15 @@ enum state_field {
         STATE_VOTE,           /* valid u8, term u32, voted_for u8 */
         STATE_COMMITTED,      /* term u32, author u8, n u32 */
         STATE_DOCUMENT,       /* document_encode() */
-        STATE_TOLD,           /* by the arbiter: term u32; term u32, author u8, n u32; may be absent */
-        STATE_PADDING = 0x7f, /* zeros, up to whole blocks */
+        STATE_TOLD,           /* optional, from the arbiter: term u32; version as in STATE_COMMITTED */
+        STATE_PADDING = 0x7f, /* zeros, up to a multiple of STATE_BLOCK */
 };
 
 #define STATE_NEEDED (1U << STATE_NODE | 1U << STATE_VOTE | 1U << STATE_COMMITTED | 1U << STATE_DOCUMENT)
 
 static void hash(const uint8_t *bytes, size_t n, uint8_t out[static STATE_HASH])
 {
-        /* cannot fail for these sizes; needs no sodium_init() */
+        /* This cannot fail for these sizes, and needs no sodium_init(). */
         crypto_generichash(out, STATE_HASH, bytes, n, NULL, 0);
 }
 
@@ -64,7 +67,7 @@ static int put_document(struct writer *w, const struct document *d)
         return 0;
 }
 
-/* Up to whole blocks, with what follows. */
+/* Adds a padding field, so that the whole file including the hash fills whole blocks. */
 static void put_padding(struct writer *w, const uint8_t *start)
 {
         static const uint8_t zeros[STATE_BLOCK];
@@ -72,7 +75,7 @@ static void put_padding(struct writer *w, const uint8_t *start)
         size_t more = (STATE_BLOCK - n % STATE_BLOCK) % STATE_BLOCK;
 
         if (w->failed || more + 3 > (size_t)(w->end - w->at))
-                return; /* as long as a state can be */
+                return; /* The state is too close to its maximum size for padding. */
         uint8_t *content = field_begin(w, STATE_PADDING);
         put_bytes(w, zeros, more);
         part_end(w, content);
@@ -116,7 +119,7 @@ static int state_encode(const struct state *s, uint8_t bytes[static STATE_BYTES]
         return (int)(length + STATE_HASH);
 }
 
-/* NULL, or what is wrong. */
+/* Decodes one field. Returns NULL, or a description of the error. */
 static const char *get_field(uint8_t tag, struct reader *r, struct state *s)
 {
         switch (tag) {
@@ -163,7 +166,7 @@ static const char *get_fields(struct reader *r, struct state *s)
         return wrong;
 }
 
-/* NULL, or what is wrong. */
+/* Decodes the whole file. Returns NULL, or a description of the error. */
 static const char *state_decode(const uint8_t *bytes, size_t n, struct state *ret_state)
 {
         uint8_t digest[STATE_HASH];
@@ -230,8 +233,8 @@ int state_save(const char *dir, const struct state *state)
         return n < 0 ? n : file_rewrite(path, bytes, (size_t)n, sizeof(bytes), 0600);
 }
 
-/* A voter's, or one that cannot be read: what a node without history has written while it waits is no
- * promise. */
+/* Returns whether `dir` has a state that must be protected: that of a voter, or one that cannot be read. The
+ * state of a node that is waiting to be readmitted contains no promises. */
 static bool state_exists(const char *dir)
 {
         char text[STATE_TEXT];
@@ -260,9 +263,9 @@ static int write_first(const char *dir, const char *node, char text[static STATE
         uint64_t old, now = (uint64_t)time(NULL);
 
         text_copy(s.node, sizeof(s.node), node);
-        state_boot_read(dir, &old); /* 0 when missing or damaged: then the clock is what is left */
+        state_boot_read(dir, &old); /* If the file is missing or corrupt, `old` is 0 and the clock is used. */
         int error = state_save(dir, &s);
-        if (!error) /* last: only a complete state makes a voter */
+        if (!error) /* The boot count is written last, because only a complete state makes a voter. */
                 error = state_boot_write(dir, old + 1 > now ? old + 1 : now);
         if (error)
                 snprintf(
@@ -284,8 +287,9 @@ static int forget_in(int parent, const char *name)
         return error;
 }
 
-/* Epochs and documents begin anew: by what databases remember of the old ones they would neither lead nor
- * follow, or take a copy for current (K7). */
+/* Deletes the node's records of its database copies, because epochs and versions start over after `haven
+ * init`. With the old records, a database would refuse to become a primary or a replica, or an outdated copy
+ * would count as up to date (K7). */
 static int forget_copies(const char *dir, char text[static STATE_TEXT])
 {
         char path[PATH_SIZE];

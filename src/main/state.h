@@ -1,8 +1,10 @@
-/* state.h - what a node must remember over a reboot: its boot count, its vote, the document.
+/* The persistent state that a node must keep across a reboot: its boot count, its vote, and the replicated
+ * state.
  *
- * Two files in the state directory. `boot` counts the supervisors that ever ran here and is written by the
- * supervisor alone, before it starts a core. `cluster` holds the rest and is written by the core alone.
- * Without both there is no vote (rules.md rule 6); only `haven init` makes a voter from nothing. */
+ * The state directory has two files. `boot` counts the starts of the supervisor, which writes it before it
+ * starts haven-core. `cluster` holds everything else, and is written by haven-core. A node that lacks either
+ * file has no vote (docs/rules.md, rule 6). Only `haven init` can create a voter without the approval of a
+ * leader. */
 #pragma once
 
 #include "base/instant.h"
@@ -14,42 +16,50 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define STATE_TEXT 512 /* room for a message about a file */
+#define STATE_TEXT 512 /* buffer size for an error message about a file */
 
-/* Adds one to the count in `dir`/boot, durably, and returns it. 0 in *ret_boot: there is no count to go on
- * from, so there is no valid state; nothing is written. -EBADMSG: the file is no count. Else a negative
- * errno; in every case of error *ret_boot is 0. */
+/* Durably increments the count in `dir`/boot, and stores the new value in *ret_boot. If the file does not
+ * exist, the node has no valid state; the function then writes nothing and returns 0 with *ret_boot set to 0.
+ * Returns -EBADMSG if the file is corrupt, or another negative errno. *ret_boot is 0 after any error. */
 int state_boot_next(const char *dir, uint64_t *ret_boot);
-/* Its two halves. -ENOENT, -EBADMSG as above; *ret_boot is 0 then. */
+/* These functions read and write the boot count, and return 0 or a negative errno. state_boot_read() returns
+ * -ENOENT for a missing file and -EBADMSG for a corrupt one, and then sets *ret_boot to 0. */
 int state_boot_read(const char *dir, uint64_t *ret_boot);
 int state_boot_write(const char *dir, uint64_t boot);
 
-/* Locks `dir` for this process and what inherits the descriptor: a node's promises have one owner. The
- * descriptor; -EWOULDBLOCK: another havend has it; -ENOENT: there is none yet; or another negative errno. */
+/* Locks `dir` for this process and for those that inherit the descriptor, so that only one havend uses the
+ * node's state. Returns the descriptor, -EWOULDBLOCK if another havend has the lock, -ENOENT if the directory
+ * does not exist, or another negative errno. */
 int state_lock(const char *dir);
 
 struct state {
-        char node[NAME_SIZE]; /* whose it is: a cloned disk does not make a second voter of one name */
-        bool valid;           /* a voter; false while a node without history waits to be readmitted */
+        /* The node that owns the state. The name keeps a cloned disk from creating a second voter with the
+         * same state. */
+        char node[NAME_SIZE];
+        bool valid; /* false while a node that has lost its state waits to be readmitted */
         uint32_t term;
-        uint8_t voted_for; /* node index, NODE_NONE */
+        uint8_t voted_for; /* node index, or NODE_NONE */
         struct version committed;
-        struct arbiter_memory told; /* by a strong arbiter; zero in a state of an earlier release */
+        /* What a strong arbiter has reported as stored; zero in the state of an earlier release. */
+        struct arbiter_memory told;
         struct document document;
 };
 
-/* Reads `dir`/cluster. 0; -ENOENT: there is none; -EBADMSG: it is damaged or of another version; or another
- * negative errno. On error `text` says what is wrong with which file, and *ret_state is untouched: go on as a
- * node without state. */
+/* Reads `dir`/cluster. Returns 0, -ENOENT if the file does not exist, -EBADMSG if it is corrupt or has an
+ * unsupported format, or another negative errno. After an error, `text` names the file and the problem, and
+ * *ret_state is unchanged. The caller should then continue as a node without state. */
 int state_load(const char *dir, struct state *ret_state, char text[static STATE_TEXT]);
 
-/* Replaces it durably. Touches nothing but its arguments, so a worker thread may run it; two at once for one
- * `dir` may not. 0 or a negative errno; then the old one stands. */
+/* Durably replaces `dir`/cluster. Uses no global state, so a worker thread may call it, but two calls for the
+ * same `dir` must not overlap. Returns 0, or a negative errno if the old state remains in effect. */
 int state_save(const char *dir, const struct state *state);
 
-/* `haven init`: makes `dir` (0700) the state of a new voter `node`, empty document, no vote given. Refuses
- * with -EEXIST where a state is, but with `force`; with -EBUSY where one is and a havend goes by it; a forced
- * boot count goes on above the old one and is never below the wall clock in seconds, so that peers see a
- * newer incarnation even when the old count is lost. What databases remember of their copies is deleted with
- * it. On error `text` says what is wrong, and what to do. */
+/* Implements `haven init`: creates `dir` with mode 0700 and the state of a new voter named `node`, with an
+ * empty replicated state and no vote cast. Also deletes the node's records of its database copies.
+ *
+ * The new boot count is higher than the old one, and at least the wall clock time in seconds. Peers therefore
+ * see a newer incarnation even if the old count has been lost.
+ *
+ * Returns 0, -EEXIST if a state exists and `force` is false, -EBUSY if a running havend uses the state, or
+ * another negative errno. After an error, `text` describes the problem and its remedy. */
 int state_init(const char *dir, const char *node, bool force, char text[static STATE_TEXT]);

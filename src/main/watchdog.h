@@ -1,5 +1,6 @@
-/* watchdog.h - what the kernel's watchdog devices do when they are no longer held (watchdog_release() in
- * drivers/watchdog/watchdog_dev.c, ipmi_close() in drivers/char/ipmi/ipmi_watchdog.c). */
+/* How the kernel's watchdog devices behave when they are closed. Used by the supervisor and by haven-core.
+ * The sources are watchdog_release() in drivers/watchdog/watchdog_dev.c and ipmi_close() in
+ * drivers/char/ipmi/ipmi_watchdog.c. */
 #pragma once
 
 #include "base/instant.h"
@@ -9,17 +10,18 @@
 #include <stdint.h>
 #include <string.h>
 
-/* Beside LEDGER_WATCHDOG_ARMED: armed, but whoever kills havend disarms it. Nobody else may count on it. */
+/* A value of ledger.watchdog_state: the watchdog is armed, but killing havend would disarm it. Other nodes
+ * must not rely on it. */
 #define LEDGER_WATCHDOG_LOOSE 2
 
 enum watchdog_closing {
-        WATCHDOG_GOES_ON,  /* whatever is written before */
-        WATCHDOG_NEEDS_V,  /* goes on, unless a 'V' was written */
-        WATCHDOG_DISARMED, /* also when its holder is killed */
+        WATCHDOG_GOES_ON,  /* keeps running, regardless of what was written */
+        WATCHDOG_NEEDS_V,  /* keeps running, unless a 'V' (magic close) was written */
+        WATCHDOG_DISARMED, /* is disarmed, even if its process was killed */
 };
 
-/* `no_way_out`: the kernel was built or told so. IPMI's driver names no options and knows the 'V' all the
- * same. */
+/* Returns what closing the device does. `no_way_out` means that the kernel or the driver has the option
+ * nowayout. The IPMI driver supports the magic close, although it does not report WDIOF_MAGICCLOSE. */
 static inline enum watchdog_closing watchdog_closing(const struct watchdog_info *info, bool no_way_out)
 {
         if (no_way_out)
@@ -29,9 +31,9 @@ static inline enum watchdog_closing watchdog_closing(const struct watchdog_info 
         return WATCHDOG_DISARMED;
 }
 
-/* Within this time after its last feeding a watchdog that was armed for so many seconds has reset the
- * machine, whoever is killed meanwhile: when the last that holds it is gone and it goes on, the kernel feeds
- * it once more. */
+/* Returns the longest time from the last keepalive until the reset, for a watchdog with this timeout. The
+ * result is twice the timeout, because the kernel sends one more keepalive when the last process that has the
+ * device open is killed. */
 static inline span watchdog_longest(uint32_t seconds)
 {
         return span_times(span_s(seconds), 2);
