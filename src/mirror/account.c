@@ -1,3 +1,5 @@
+/* Tracks in the manifest which timelines this node's tree contains, across role changes and crashes (M7, M9,
+ * M22, M28). The functions are declared in mirror.h. */
 #include "mirror/mirror.h"
 
 #include "base/file.h"
@@ -15,17 +17,20 @@
 
 #define BOOT 40
 
-/* Things in the manifest:
- *   seed      of the hashes
- *   mine      what this copy contains; of an owner, what it contained when it became that: `past`, too
- *   line      the timeline of an owner that has not been settled; 0: none
- *   version   of the newest entry in it; `floor` as the first look ended; `synced`: on the disk for certain
- *   shared    a replica may have the versions up to this one; `damaged`: the timeline of which a power failure has lost some
- *   unpublished  1 while changes have been unpublished for seconds
- *   boot      of the machine then, and `epoch` of the owner
- *   opened    the newest timeline that this node began; 0 once it has followed another
- *   rebuilt   1 while account_is_rebuilt()
- *   seen      the newest timeline that was followed (M10) */
+/* The named values that this file keeps in the manifest:
+ *   seed         The seed of the content hashes.
+ *   mine         The timelines that this tree contains; on a primary, as of its promotion (`past`).
+ *   line         The timeline that this node ran as primary and has not yet added to `mine`, or 0.
+ *   version      The newest version in that timeline.
+ *   floor        The version at the end of that timeline's first scan.
+ *   synced       The newest version that is known to be on disk.
+ *   shared       The newest version that a replica may have received.
+ *   damaged      The timeline from which a power failure has lost such versions.
+ *   unpublished  1 while changes have been unpublished for several seconds.
+ *   boot, epoch  The machine's boot ID and the group's epoch when the timeline began.
+ *   opened       The newest timeline that this node began; 0 once it has replicated another.
+ *   rebuilt      1 while account_is_rebuilt() is true.
+ *   seen         The newest timeline that this node has begun or replicated (M10). */
 
 static void read_boot(char boot[static BOOT])
 {
@@ -41,10 +46,12 @@ bool account_seed(struct mirror *m, const uint8_t *seed)
         manifest_begin(m->manifest);
         bool known = manifest_bytes(m->manifest, "seed", own, sizeof(own)) == sizeof(own);
         if (seed && (!known || memcmp(own, seed, sizeof(own)) != 0)) {
-                /* what was found by another hash says nothing: the next look begins anew */
+                /* Hashes that were computed with another seed are useless, so the next scan starts from an
+                 * empty manifest. */
                 manifest_reset(m->manifest);
                 manifest_set_bytes(m->manifest, "seed", seed, HASH_SEED);
-                if (damage_count() > 0) /* the list must outlast the scan, as in a rebuild */
+                /* The list of damaged files must survive that scan, as in a rebuild. */
+                if (damage_count() > 0)
                         manifest_set_number(m->manifest, "rebuilt", 1);
                 memcpy(own, seed, sizeof(own));
                 m->looked = false;
@@ -66,8 +73,9 @@ static bool lack(void *user, const struct content *c)
         return true;
 }
 
-/* M9: what its owner had out of sight when that ended may be nowhere, and what that owner lacked is lacked by whoever goes on
- * with its timeline. The versions are of that. */
+/* Records two kinds of content as missing (M9). Content that was out of sight when the previous primary
+ * stopped may exist nowhere. Content that the previous primary was missing is also missing on the node that
+ * continues its timeline. The lists are then emptied, because their versions refer to that timeline. */
 static void lack_more(struct manifest *m)
 {
         manifest_content(m, CONTENT_LEFT, lack, m);
@@ -82,8 +90,10 @@ static bool lack_name(void *user, const char *dir, const struct row *r)
         return true;
 }
 
-/* Nor has it what was left alone, as it had been told: a machine has written since, and a power cut may have taken that. And of what
- * former owners had left alone somebody may have a newer state. */
+/* Records the disk images of running virtual machines as missing (M9). This node does not have their
+ * published content, because the virtual machine has written to them since, and a power failure may have lost
+ * those writes. Of an image that a former primary stopped replicating, another node may have a newer
+ * state. */
 static void lack_left(struct mirror *m, const struct lines *mine)
 {
         struct look l = {.hash = m->hash, .manifest = m->manifest};
@@ -104,7 +114,9 @@ static bool has_booted_since(struct manifest *m)
         return !boot[0] || strcmp(boot, then) != 0;
 }
 
-/* An owner knows its own run up to its end, or else up to its last sync. Where that is. */
+/* Adds the timeline that this node ran as primary to `mine`, provided that its first scan is covered. The
+ * timeline counts up to its last version if `whole` is set, and otherwise up to the last sync. Returns that
+ * position. */
 static struct stamp count_run(struct manifest *m, uint64_t line, bool whole, struct lines *mine)
 {
         struct stamp end = {.line = line, .version = manifest_number(m, whole ? "version" : "synced")};
@@ -121,7 +133,7 @@ struct verification {
         char first[ITEM_PATH];
 };
 
-/* The file has the published content, or was completely rewritten later. */
+/* Returns true if the file has the published content, or was completely rewritten later. */
 static bool is_intact(struct look *l, int fd, const struct row *r)
 {
         struct stat st;
@@ -194,8 +206,10 @@ struct stamp account_reach(struct mirror *m)
         return lines_newest(&mine);
 }
 
-/* M9: nobody else was the owner since, so what has changed is what it has changed itself. Only what it had before its first look
- * ended may have been changed by others. Its timeline, or 0. */
+/* Returns the previous timeline if this node simply continues it after a process restart, or 0 (M9). In that
+ * case no other node has been the primary in between, so all differences in the tree are this node's own
+ * changes. The first scan of that timeline must have completed, because until then other nodes may have
+ * caused differences. */
 static uint64_t goes_on(struct mirror *m, uint64_t heard)
 {
         char epoch[sizeof(m->epoch)] = "";
@@ -227,7 +241,8 @@ int account_rebuild(struct mirror *m)
         if (error)
                 return error;
         uint64_t line = manifest_number(k, "line"), synced = manifest_number(k, "synced");
-        if (line && has_booted_since(k)) { /* M22 needs the entries to verify anything after the last sync */
+        /* Without the entries, nothing after the last sync can be verified (M22). */
+        if (line && has_booted_since(k)) {
                 if (manifest_number(k, "shared") > synced)
                         manifest_set_number(k, "damaged", line);
                 manifest_set_number(k, "version", synced);
@@ -262,8 +277,9 @@ void account_compared(struct mirror *m)
         (void)manifest_commit(m->manifest);
 }
 
-/* M7: its end counts once it is on the disk, or the next power cut takes back what no later run reads anew. After one, what is
- * younger than the last sync is read. */
+/* Adds the finished timeline to `mine` (M7). Its last changes count only once they are on disk; otherwise the
+ * next power failure could undo changes to files that no later scan rereads. After a reboot, all entries that
+ * are newer than the last sync are marked for rereading. */
 static void settle_run(struct mirror *m, uint64_t line, struct lines *mine)
 {
         bool whole = !has_booted_since(m->manifest) && tree_sync(&m->tree) == 0;
@@ -302,7 +318,7 @@ int account_open(struct mirror *m, uint64_t heard, uint64_t *ret_line, struct li
         settle(m, *ret_before != 0, &mine);
         manifest_begin(m->manifest);
         if (!*ret_before) {
-                lack_more(m->manifest); /* of whom this node has followed */
+                lack_more(m->manifest); /* This covers the lists received from the previous primary. */
                 lack_left(m, &mine);
         }
         uint64_t seen = manifest_number(m->manifest, "seen");

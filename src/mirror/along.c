@@ -1,10 +1,11 @@
+/* Implements a replica's cache of inline file contents as a hash table with linear probing. */
 #include "mirror/along.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#define SLOTS 4096        /* a power of two */
-#define MOST  (SLOTS / 2) /* so that a free one is near */
+#define SLOTS 4096        /* must be a power of two */
+#define MOST  (SLOTS / 2) /* maximum number of entries; keeps the probe sequences short */
 #define BYTES (8U << 20)
 
 struct along {
@@ -12,7 +13,7 @@ struct along {
         struct slot {
                 uint8_t hash[MIRROR_HASH];
                 size_t size;
-                uint8_t *content; /* NULL: free */
+                uint8_t *content; /* NULL if the slot is free */
         } slot[SLOTS];
 };
 
@@ -28,7 +29,7 @@ void along_free(struct along *a)
         free(a);
 }
 
-/* Where it is, or would be. */
+/* Returns the index of the slot that holds `hash`, or of the free slot where it belongs. */
 static size_t find(const struct along *a, const uint8_t hash[static MIRROR_HASH])
 {
         uint32_t at;

@@ -1,3 +1,5 @@
+/* Opens a mirrored directory through a private, writable mount, and stores operator commands on that
+ * directory. */
 #include "mirror/apart.h"
 
 #include <errno.h>
@@ -26,7 +28,7 @@ int apart_open(const char *path)
 
 int apart_order(const char *path, const char *word)
 {
-        int fd = apart_open(path); /* on a copy others may only read */
+        int fd = apart_open(path); /* On a replica, the path itself is read-only. */
         int error = fd == -1 || fsetxattr(fd, APART_ORDER, word, strlen(word), 0) == -1 ? -errno : 0;
 
         if (fd != -1)

@@ -1,10 +1,14 @@
-/* apart.h - a directory by a mount of our own. */
+/* Opens a mirrored directory through a private mount, which bypasses the read-only protection on a replica.
+ * Used by haven-mirror and by `haven files`. */
 #pragma once
 
-/* Whatever is mounted over it, or read-only for the others, is not so for us. Who may not mount has it as it is. A
- * descriptor, or -1 with `errno`. */
+/* Opens the directory through a private, writable clone of its mount. Later mounts over the directory and
+ * read-only bind mounts do not affect the descriptor. A process that may not create mounts gets an ordinary
+ * descriptor. Returns the descriptor, or -1 with `errno` set. */
 int apart_open(const char *path);
 
-/* What a person says of a mirrored directory, for its haven-mirror (tree.h): "new" or "take". 0 or a negative errno. */
+/* The extended attribute that passes an operator's command for a mirrored directory to haven-mirror. See
+ * tree_take_order(). */
 #define APART_ORDER "trusted.haven.mirror.order"
+/* Sets APART_ORDER on the directory to `word`, which is "new" or "take". Returns 0 or a negative errno. */
 int apart_order(const char *path, const char *word);

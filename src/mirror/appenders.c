@@ -1,3 +1,4 @@
+/* Uses fanotify and /proc/PID/fdinfo to determine whether all writers of a file only append to it (M25). */
 #include "mirror/appenders.h"
 
 #include "base/text.h"
@@ -11,8 +12,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define WRITERS 256 /* processes that are examined at most */
-#define READS   64  /* of events, because a busy file always has more */
+#define WRITERS 256 /* maximum number of processes to examine */
+#define READS   64  /* maximum number of read() calls; a busy file never runs out of events */
 
 struct writers {
         pid_t pid[WRITERS];
@@ -61,7 +62,8 @@ static void read_writers(int watch, struct writers *w)
         w->unknown = true;
 }
 
-/* The flags of that descriptor; -1: it is of another file, or has been closed. */
+/* Returns the open flags from the fdinfo file `name`, or -1 if the descriptor refers to another inode or has
+ * been closed. */
 static long flags_of(const char *directory, const char *name, uint64_t inode)
 {
         char path[320], text[256];
@@ -72,11 +74,14 @@ static long flags_of(const char *directory, const char *name, uint64_t inode)
         if (fd != -1)
                 close(fd);
         text[n > 0 ? n : 0] = '\0';
-        const char *flags = strstr(text, "\nflags:"), *number = strstr(text, "\nino:"); /* since Linux 5.14 */
+        /* The "ino" field requires Linux 5.14. */
+        const char *flags = strstr(text, "\nflags:"), *number = strstr(text, "\nino:");
         return flags && number && strtoull(number + 5, NULL, 10) == inode ? strtol(flags + 7, NULL, 8) : -1;
 }
 
-/* /proc/PID/fdinfo is used, because stat() of another descriptor could hang on a network file system. */
+/* Returns true if the process has the inode open for writing, and only for appending. The function reads
+ * /proc/PID/fdinfo, because a stat() of the process's other descriptors could hang on a network file
+ * system. */
 static bool only_appends(pid_t pid, uint64_t inode)
 {
         char directory[48];
@@ -105,7 +110,8 @@ bool appenders_only(int watch, int file)
 
         w.unknown = fstat(file, &st) == -1;
         read_writers(watch, &w);
-        /* a descriptor that is closed during the examination is missed by it, so the events are read again */
+        /* The examination misses a descriptor that is closed while it runs, so read the events again
+         * afterward. */
         while (!w.unknown && examined < w.count) {
                 for (; !w.unknown && examined < w.count; examined++)
                         w.unknown = !only_appends(w.pid[examined], st.st_ino);

@@ -1,3 +1,4 @@
+/* Stores the entries that a replica has received recently in two generations of hash tables. */
 #include "mirror/arrivals.h"
 
 #include <stdbool.h>

@@ -1,13 +1,14 @@
-/* arrivals.h - the entries that a replica has received recently. A deletion that matches one of them is the second half of a rename. */
+/* Remembers the entries that a replica has received recently. A deletion that matches one of these entries is
+ * the second half of a rename (M30). */
 #pragma once
 
 #include <stddef.h>
 #include <stdint.h>
 
 struct arrival {
-        uint64_t key;   /* 0: the slot is free */
-        uint32_t count; /* the caller subtracts the arrivals that it has matched */
-        char *path;     /* of the latest one; may be NULL */
+        uint64_t key;   /* 0 if the slot is free */
+        uint32_t count; /* number of unmatched arrivals; the caller decrements it for each match */
+        char *path;     /* path of the latest arrival; may be NULL */
 };
 
 /* A zeroed struct is empty. */
@@ -15,12 +16,13 @@ struct arrivals {
         struct arrival_set {
                 struct arrival *slot;
                 size_t used, size;
-        } set[2]; /* the newer one first */
+        } set[2]; /* the newer set, then the older set */
 };
 
-/* `path` may be NULL. If there are too many keys or no memory, the key is not remembered. */
+/* Records an arrival. `path` may be NULL. The arrival is ignored if the table is full or memory is
+ * exhausted. */
 void arrivals_add(struct arrivals *a, uint64_t key, const char *path);
-/* NULL: the key has no arrival left. */
+/* Returns the record for `key`, or NULL if the key has no unmatched arrival. */
 struct arrival *arrivals_find(struct arrivals *a, uint64_t key);
 /* Forgets the keys that were added before the previous call. */
 void arrivals_age(struct arrivals *a);

@@ -1,3 +1,5 @@
+/* Decides which security attributes are replicated, reports the others, and clears file flags that block
+ * changes on a replica. */
 #include "mirror/attributes.h"
 
 #include "base/log.h"
@@ -15,7 +17,7 @@
 #include <unistd.h>
 
 #define PROBLEM    "mirror-attributes-not-replicated"
-#define LISTED_MAX 1000 /* with SELinux, every file has a label */
+#define LISTED_MAX 1000 /* limits the backlog, because with SELinux every file has a label */
 
 static enum mirror_security security_mode;
 
@@ -24,7 +26,7 @@ void attributes_set_mode(enum mirror_security mode)
         security_mode = mode;
 }
 
-/* IMA and EVM values are maintained by each kernel for its own inodes. */
+/* IMA and EVM values are excluded, because each kernel maintains them for its own inodes. */
 bool attributes_is_security(const char *name)
 {
         return strncmp(name, "security.", 9) == 0 && strcmp(name + 9, "capability") != 0 &&
@@ -74,7 +76,8 @@ void attributes_keep_published(const struct item *published, struct item *is)
         item_done(&b);
 }
 
-/* Whether the `n` bytes of attribute names, as listxattr() returns them, include a security attribute. */
+/* Returns true if the `n` bytes of attribute names from listxattr() include a security attribute, and updates
+ * the file's backlog entry. */
 static bool inspect_names(const char *names, ssize_t n, const char *dir, const char *name)
 {
         const char *found = NULL;

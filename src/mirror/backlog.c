@@ -1,3 +1,4 @@
+/* Keeps the process-wide list of unreplicated paths in a hash table that a mutex protects. */
 #include "mirror/backlog.h"
 
 #include "base/text.h"
@@ -17,10 +18,10 @@ struct node {
         struct node *next;
         enum backlog_source source;
         enum backlog_state state;
-        uint32_t pass; /* in which it was last set */
+        uint32_t pass; /* the pass in which the entry was last set */
         int64_t since;
-        size_t size; /* of `text` */
-        char text[]; /* the path and the reason, each with its terminator */
+        size_t size; /* size of `text` in bytes */
+        char text[]; /* the path and the reason, each null-terminated */
 };
 
 static struct {
@@ -35,7 +36,7 @@ static struct {
         } source[BACKLOG_SOURCES];
 } list = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
-/* The manifest's limit does not apply, because paths that exceed it are listed too. */
+/* Larger than the manifest's path limit, because paths that exceed the limit are listed too. */
 #define PATH_SIZE (ITEM_PATH + ITEM_NAME)
 
 static void join(const char *dir, const char *name, char path[static PATH_SIZE])

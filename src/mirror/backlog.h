@@ -1,7 +1,8 @@
-/* backlog.h - the paths that this node has not replicated, each with its reason, for `haven mirror list`.
+/* Lists the paths that this node has not replicated, each with a reason, for `haven mirror list`.
  *
- * The list only informs; no decision about a file may depend on it. There is one list per process, and any thread may use it. It is
- * emptied when the node changes its role. A path is given as in the manifest; `name` may also be a whole path if `dir` is "". */
+ * The list is purely informational: no decision about a file may depend on it. There is one list per process,
+ * and any thread may use it. The list is emptied when the node changes its role. Paths are given as in the
+ * manifest; `name` may also be a whole path if `dir` is "". */
 #pragma once
 
 #include <stdbool.h>
@@ -11,19 +12,19 @@
 #define BACKLOG_MAX 100000 /* entries per source; the list is marked as incomplete if there are more */
 
 enum backlog_state {
-        BACKLOG_PENDING, /* it will be replicated without intervention */
+        BACKLOG_PENDING, /* will be replicated without intervention */
         BACKLOG_FAILED,  /* an attempt has failed */
-        BACKLOG_SKIPPED, /* it is not replicated by design */
+        BACKLOG_SKIPPED, /* deliberately not replicated */
         BACKLOG_STATES
 };
 
 /* A path has at most one entry per source, and a source changes only its own entries. */
 enum backlog_source {
-        BACKLOG_SCAN,       /* removed when a scan reads the path or finds that it is gone */
-        BACKLOG_COPY,       /* removed when the replica has applied the change, or no longer has to */
+        BACKLOG_SCAN,       /* removed when a scan reads the path or finds it deleted */
+        BACKLOG_COPY,       /* removed when the replica has applied the change, or the change is obsolete */
         BACKLOG_ATTRIBUTES, /* the content is replicated, but an owner or attribute is not */
         BACKLOG_VERIFY,
-        BACKLOG_SIDECARS, /* of SQLite databases; they are no cause for a notice in the status */
+        BACKLOG_SIDECARS, /* SQLite's -wal, -shm and -journal files; not mentioned in the status */
         BACKLOG_SOURCES
 };
 
@@ -37,15 +38,16 @@ struct backlog_entry {
 /* Adds or replaces an entry. The reason does not repeat the path. */
 void backlog_set(enum backlog_source source, const char *dir, const char *name, enum backlog_state state,
                  const char *format, ...) __attribute__((format(printf, 5, 6)));
-/* Cheap enough to be called for every file. */
+/* Removes the entry for a path, if there is one. Cheap enough to be called for every file. */
 void backlog_clear(enum backlog_source source, const char *dir, const char *name);
-/* Enclose a complete pass. The end removes the entries of the source that were not set during the pass. */
+/* These two functions enclose a complete pass over the tree. backlog_pass_end() removes the source's entries
+ * that were not set during the pass. */
 void backlog_pass_begin(enum backlog_source source);
 void backlog_pass_end(enum backlog_source source);
 void backlog_reset(void);
 
 size_t backlog_count(enum backlog_source source, enum backlog_state state);
-/* Calls `fn` for a copy of each entry, in no particular order and without holding a lock, until it returns false. Returns false if
- * the list is incomplete. */
+/* Calls `fn` with a copy of each entry until `fn` returns false. The order is unspecified, and no lock is
+ * held during the calls. Returns false if the list is incomplete. */
 bool backlog_each(bool (*fn)(void *user, const struct backlog_entry *e), void *user);
 const char *backlog_state_name(enum backlog_state state);

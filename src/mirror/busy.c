@@ -1,3 +1,4 @@
+/* Keeps the waiting times and rest periods of busy files in a fixed-size table, which scans consult. */
 #include "mirror/busy.h"
 
 #include "base/text.h"
@@ -5,16 +6,18 @@
 #include <stdlib.h>
 
 #define SLOTS    4096
-#define NEAR     8            /* of them, one of which a file takes */
-#define PATIENCE 300000000LL  /* ns of putting off, */
-#define NEW_BYTE 100          /* and so many more for each byte of a new file, */
-#define NEW_MOST 10000000000U /* but no more than that */
-#define REST     1000000000LL /* ns at least, */
-#define SHARE    10           /* or so many times what reading it took */
+#define NEAR     8            /* number of consecutive slots in which a file may be stored */
+#define PATIENCE 300000000LL  /* ns for which reading a file may be postponed */
+#define NEW_BYTE 100          /* additional ns for each byte of a new file */
+#define NEW_MOST 10000000000U /* upper limit of that additional time, in ns */
+#define REST     1000000000LL /* minimum rest period, in ns */
+#define SHARE    10           /* rest period as a multiple of the time that the read took */
 
 struct busy {
         struct slot {
-                uint32_t id; /* 0: free. Two files with one number only rest together */
+                /* Hash of the path, or 0 if the slot is free. A collision only makes two files rest
+                 * together. */
+                uint32_t id;
                 int64_t since, rests_until, used;
         } slot[SLOTS];
 };
@@ -36,7 +39,7 @@ static uint32_t id_of(const char *dir, const char *name)
         return id ? id : 1;
 }
 
-/* Its own, or else the one near by that has not been used for longest. */
+/* Returns the index of the slot for `id`, or else of the least recently used slot among its candidates. */
 static size_t place(const struct busy *b, uint32_t id)
 {
         size_t oldest = id % SLOTS;
@@ -58,7 +61,8 @@ static const struct slot *find(const struct busy *b, uint32_t id)
         return s->id == id ? s : NULL;
 }
 
-/* Who else had the slot begins anew, and is told a little later. */
+/* Returns the slot for `id`, evicting another file if necessary. The evicted file's waiting time restarts,
+ * which only delays its publication a little. */
 static struct slot *take(struct busy *b, uint32_t id, int64_t now)
 {
         struct slot *s = &b->slot[place(b, id)];

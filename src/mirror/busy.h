@@ -1,5 +1,5 @@
-/* busy.h - files that never hold still, such as logs: a look finds them changed a moment ago each time. They
- * are read up to the size that they have, and then left alone for a while. */
+/* Tracks busy files, such as logs, which every scan finds freshly modified. After a scan has postponed such a
+ * file for too long, the file is read up to its current size. Scans then skip the file for a rest period. */
 #pragma once
 
 #include <stdbool.h>
@@ -7,17 +7,18 @@
 
 struct busy;
 
-/* NULL: no memory. */
+/* Returns an empty table, or NULL if out of memory. */
 struct busy *busy_new(void);
 void busy_free(struct busy *b);
-/* It was put off once more. True: so long already that it has to be taken as it is. `size`: of one that is new, and the
- * larger the longer waited for until it is whole; else 0. */
+/* Records that reading the file was postponed again. Returns true if the file has waited so long that it must
+ * be read as it is. `size` is the size of a new file, or 0; a larger new file is given more time to be
+ * completed. */
 bool busy_note(struct busy *b, const char *dir, const char *name, int64_t now_ns, uint64_t size);
-/* It was taken as it is, which took so long. */
+/* Records that the file was read while busy, which took `took_ns`, and starts its rest period. */
 void busy_took(struct busy *b, const char *dir, const char *name, int64_t now_ns, int64_t took_ns);
-/* Whether it is to be left alone still. */
+/* Returns true if the file's rest period has not ended yet. */
 bool busy_rests(const struct busy *b, const char *dir, const char *name, int64_t now_ns);
-/* None is left alone any longer: whoever wrote to them may have ended. */
+/* Ends all rest periods, for example because the writers may have stopped. */
 void busy_wake(struct busy *b);
-/* It was read whole. */
+/* Forgets a file that was read without a concurrent change. */
 void busy_calm(struct busy *b, const char *dir, const char *name);

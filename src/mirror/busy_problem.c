@@ -1,3 +1,5 @@
+/* Finds the file that delays replication on the primary, and explains the cause in the problem
+ * mirror-file-busy. */
 #include "mirror/busy_problem.h"
 
 #include "mirror/mirror.h"
@@ -11,7 +13,7 @@
 #define LEAST_MS   500 /* a shorter delay is normal for any file */
 #define MARGIN_MS  3000
 #define HOLD_MS    60000
-#define PATH_SHOWN 100 /* the last bytes of a path, so that the reason fits */
+#define PATH_SHOWN 100 /* trailing bytes of a path to show, so that the reason still fits */
 
 static const char *shorten(const char *path)
 {
@@ -56,7 +58,8 @@ struct search {
         const struct snapshot_file *found;
 };
 
-/* Without a snapshot the file is published, but its transfers fail. */
+/* Finds a file that has no snapshot and whose transfer failed recently. Such a file is published but cannot
+ * be sent. */
 static void find_unsendable(void *user, struct snapshot_file *f)
 {
         struct search *s = user;
@@ -65,7 +68,8 @@ static void find_unsendable(void *user, struct snapshot_file *f)
                 s->found = f;
 }
 
-/* The delay drops whenever the file gets through, so the problem outlasts it by one such cycle. */
+/* The delay drops each time the file is replicated. To avoid flapping, the problem therefore stays raised for
+ * one more such cycle. */
 void busy_problem_update(struct look *l, int64_t loss_ms, int64_t *until_ms)
 {
         const struct pending_file *oldest = pending_oldest(&l->pending);

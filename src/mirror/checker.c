@@ -1,3 +1,5 @@
+/* Verifies file contents against the manifest's checksums, for the periodic scrub, `haven mirror verify` and
+ * repairs. */
 #include "mirror/checker.h"
 
 #include "base/log.h"
@@ -14,8 +16,8 @@
 
 #define ALIGNMENT 4096
 #define BUFFER    (256 << 10)
-#define HOLE_STEP (256 << 20) /* bytes of a hole that are hashed between two reports of progress */
-#define FILE_COST 16384       /* bytes that opening a file counts as */
+#define HOLE_STEP (256 << 20) /* maximum bytes of a hole to hash between two progress reports */
+#define FILE_COST 16384       /* cost of opening a file, expressed in bytes read */
 #define LINKS     1024
 
 struct checker_link {
@@ -24,7 +26,8 @@ struct checker_link {
         uint8_t hash[MIRROR_HASH];
 };
 
-/* A replica adopts the seed of its primary, and rebuilds its entries if that is a different one. */
+/* Recreates the hash state if the manifest's seed has changed. This happens when a replica adopts a different
+ * seed from its primary. */
 static void renew_hash(struct checker *c)
 {
         uint8_t seed[HASH_SEED];
@@ -80,7 +83,7 @@ bool checker_continues(struct checker *c, uint64_t bytes)
         return !c->stopped;
 }
 
-/* --- rows --- */
+/* --- Looking up rows --- */
 
 static int end_query(struct checker *c, bool found, struct row *r)
 {
@@ -115,7 +118,7 @@ int checker_find(struct checker *c, const char *path, struct checker_cursor *ret
         return end_query(c, manifest_get(c->manifest, ret_cursor->dir, name, ret_row), ret_row);
 }
 
-/* --- contents --- */
+/* --- Reading contents --- */
 
 static bool is_as_recorded(const struct tree *t, int fd, const struct row *r)
 {
@@ -147,12 +150,14 @@ static ssize_t read_block(struct checker *c, int fd, uint64_t offset)
 {
         ssize_t n = pread(fd, c->buffer, BUFFER, (off_t)offset);
 
-        if (n == -1 && errno == EINVAL && fcntl(fd, F_SETFL, 0) == 0) /* direct I/O needs another alignment */
+        /* Fall back to buffered I/O if direct I/O requires a different alignment. */
+        if (n == -1 && errno == EINVAL && fcntl(fd, F_SETFL, 0) == 0)
                 n = pread(fd, c->buffer, BUFFER, (off_t)offset);
         return n;
 }
 
-/* Direct I/O reads the disk without evicting the application's pages. btrfs may nevertheless answer from the page cache. */
+/* Enables direct I/O, which reads the disk without evicting the application's pages. btrfs may still answer
+ * from the page cache, so the file's cached pages are dropped there. */
 static void bypass_cache(int fd)
 {
         struct statfs fs;
@@ -193,7 +198,8 @@ static bool is_media_error(int error)
                error == -ENODATA;
 }
 
-/* A mismatch counts only if a second read has the same result, and the file has not changed meanwhile. */
+/* Compares the file with its recorded hash. A mismatch counts only if a second read gives the same result and
+ * the file has not changed in the meantime. */
 static enum checker_result compare(struct checker *c, int fd, const struct row *r, struct damage *d)
 {
         uint8_t again[MIRROR_HASH] = {0};
@@ -208,7 +214,7 @@ static enum checker_result compare(struct checker *c, int fd, const struct row *
                 return CHECKER_SKIPPED;
         d->mtime = item_time(&st.st_mtim);
         d->kind = error ? DAMAGE_UNREADABLE : damage_classify(fd);
-        if (d->kind == DAMAGE_CORRUPT && d->mtime != r->is.mtime) /* the row describes another file */
+        if (d->kind == DAMAGE_CORRUPT && d->mtime != r->is.mtime) /* The row describes a different file. */
                 d->kind = DAMAGE_AMBIGUOUS;
         return CHECKER_MISMATCH;
 }
@@ -220,7 +226,8 @@ static void record(const struct checker *c, struct damage *d)
 
         if (damage_get(d->inode, &known) && memcmp(known.found, d->found, MIRROR_HASH) == 0 &&
             memcmp(known.recorded, d->recorded, MIRROR_HASH) == 0) {
-                d->kind = known.kind; /* a write does not become damage when the writer closes the file */
+                /* Keep the classification: a write does not become damage when the writer closes the file. */
+                d->kind = known.kind;
                 d->automatic |= known.automatic;
                 text_copy(d->failure, sizeof(d->failure), known.failure);
         } else {

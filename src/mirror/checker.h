@@ -1,19 +1,21 @@
-/* checker.h - reads files from the disk and compares them with the checksums in the manifest.
+/* Reads files from the disk and compares them with the checksums in the manifest (M27).
  *
- * A checker has its own descriptors, manifest connection and hash, so it can run in any thread beside the node's role. */
+ * A checker has its own descriptors, manifest connection and hash state. It can therefore run in any thread,
+ * concurrently with the primary's or replica's thread. */
 #pragma once
 
 #include "mirror/damage.h"
 #include "mirror/mirror.h"
 
-/* Called often, with the number of bytes read since the last call. It may wait. False stops the work. */
+/* Called frequently with the number of bytes read since the previous call. The callback may sleep, and
+ * returns false to stop the work. */
 typedef bool checker_progress_fn(void *user, uint64_t bytes);
 
 struct checker {
         const struct mirror *m;
         checker_progress_fn *progress;
         void *user;
-        bool automatic; /* the damage that it finds is repaired without being asked for */
+        bool automatic; /* damage is repaired without an operator's request */
         bool stopped;
 
         struct tree tree;
@@ -30,24 +32,28 @@ enum checker_result {
         CHECKER_MISMATCH
 };
 
-/* The caller has set the first members of `c`. False: `why` has the reason, and there is nothing to close. */
+/* Opens a checker. The caller must have set `m`, `progress`, `user` and `automatic`. On failure, returns
+ * false with the reason in `why`, and checker_close() is not needed. */
 bool checker_open(struct checker *c, const char *directory, char why[static TREE_WHY]);
 void checker_close(struct checker *c);
-/* Reports progress. False: the work has been stopped. */
+/* Reports progress to the callback. Returns false if the work has been stopped. */
 bool checker_continues(struct checker *c, uint64_t bytes);
 
-/* A position in the order of the manifest. */
+/* A position in the manifest's sort order. */
 struct checker_cursor {
         char dir[ITEM_PATH], name[ITEM_NAME];
 };
-/* Advances the cursor to the next regular file. 1: the caller must release the row; 0: there is none; or a negative errno. */
+/* Advances the cursor to the next regular file. Returns 1 with a row that the caller must release, 0 at the
+ * end, or a negative errno. */
 int checker_next(struct checker *c, struct checker_cursor *cursor, struct row *ret_row);
-/* The same for the regular file at `path`. */
+/* Looks up the regular file at `path`. The return value is as for checker_next(). */
 int checker_find(struct checker *c, const char *path, struct checker_cursor *ret_cursor, struct row *ret_row);
-/* Updates the list in damage.h. `ret_damage` is valid after a mismatch. */
+/* Verifies one file and updates the list of damaged files (damage.h). `ret_damage` is valid if the result is
+ * CHECKER_MISMATCH. */
 enum checker_result checker_check(struct checker *c, const char *dir, const struct row *r,
                                   struct damage *ret_damage);
-/* Opens a file that is still as the row describes it. -1: it is not. */
+/* Opens the file for reading. Returns -1 if that fails or the file's inode, ctime or size differs from the
+ * row. */
 int checker_open_file(const struct tree *t, const char *dir, const struct row *r);
-/* 0 or a negative errno. */
+/* Hashes the first `size` bytes of the file, bypassing the page cache. Returns 0 or a negative errno. */
 int checker_hash(struct checker *c, int fd, uint64_t size, uint8_t ret_hash[static MIRROR_HASH]);

@@ -1,3 +1,4 @@
+/* Implements FastCDC chunking. The primary and the replica must find the same boundaries in the same data. */
 #include "mirror/chunk.h"
 
 #include "mirror/holes.h"
@@ -9,7 +10,8 @@
 #define LEAST  (16U << 10)
 #define NORMAL (64U << 10)
 #define BUFFER (4 * CHUNK_MOST)
-/* A cut is where these bits are zero: harder before the normal size, easier after it. The upper ones depend on the most
+/* A boundary is where these bits of the fingerprint are zero. The stricter mask applies before the NORMAL
+ * size, and the looser mask after it. The masks use the upper bits, because those depend on the most input
  * bytes. */
 #define HARD (((1ULL << 18) - 1) << 46)
 #define EASY (((1ULL << 14) - 1) << 50)
@@ -19,7 +21,7 @@ struct cutter {
         uint8_t bytes[BUFFER];
 };
 
-/* The same numbers on every machine (splitmix64). */
+/* Fills the gear table with pseudorandom numbers that are identical on every machine (splitmix64). */
 static void fill(uint64_t gear[static 256])
 {
         uint64_t state = 0x68617665;
@@ -32,7 +34,7 @@ static void fill(uint64_t gear[static 256])
         }
 }
 
-/* The size of the piece that begins there. */
+/* Returns the size of the chunk that begins at `bytes`. */
 static size_t cut(const uint64_t gear[static 256], const uint8_t *bytes, size_t n)
 {
         size_t most = n < CHUNK_MOST ? n : CHUNK_MOST, normal = most < NORMAL ? most : NORMAL, i = LEAST;
@@ -69,7 +71,7 @@ static bool fill_up(int fd, uint8_t *bytes, size_t n, uint64_t offset)
 static bool cut_all(struct cutter *k, int fd, uint64_t size, struct hash *hash, const atomic_bool *stop,
                     chunk_fn *on_chunk, void *user)
 {
-        size_t have = 0, at = 0; /* in `bytes` */
+        size_t have = 0, at = 0; /* fill level and read position of `k->bytes` */
 
         for (uint64_t offset = 0; offset < size;) {
                 if (have - at < CHUNK_MOST && offset + (have - at) < size) {
@@ -91,7 +93,8 @@ static bool cut_all(struct cutter *k, int fd, uint64_t size, struct hash *hash, 
                 offset += c.size;
                 if (!on_chunk(user, &c) || (stop && atomic_load(stop)))
                         return false;
-                /* nothing is cut amid zeros, so as long as only they follow each piece is like this one */
+                /* A run of zeros contains no boundary, so the rest of a hole yields chunks identical to this
+                 * one and need not be read. */
                 uint64_t before = offset,
                          hole = c.zero && c.size == CHUNK_MOST ? hole_end(fd, offset, size) : offset;
                 for (; hole - offset >= CHUNK_MOST; offset += c.size) {

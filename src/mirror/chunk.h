@@ -1,5 +1,6 @@
-/* chunk.h - cuts a large content where its bytes say so (FastCDC: Xia and others, USENIX ATC 2016), so that bytes which are
- * put in or taken out move no cut but the next one: most pieces of an older content are in the newer one. */
+/* Splits a large file into chunks for delta transfers, using content-defined chunking (FastCDC: Xia and
+ * others, USENIX ATC 2016). Inserting or removing bytes moves only the next chunk boundary, so most chunks of
+ * an old version reappear in the new version. */
 #pragma once
 
 #include "mirror/hash.h"
@@ -8,17 +9,17 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#define CHUNK_MOST (256U << 10) /* bytes; 64 KiB on average */
+#define CHUNK_MOST (256U << 10) /* maximum chunk size in bytes; the average is 64 KiB */
 
 struct chunk {
         uint8_t hash[MIRROR_HASH];
         uint64_t offset;
         uint32_t size;
-        bool zero; /* nothing but zeros, as holes are read */
+        bool zero; /* contains only zeros, for example in a hole */
 };
 
-typedef bool chunk_fn(void *user, const struct chunk *c); /* false: enough */
-/* All pieces of the first `size` bytes, in their order. False: they are not there, or somebody ended it. `stop` may be
- * NULL. */
+typedef bool chunk_fn(void *user, const struct chunk *c); /* returns false to stop */
+/* Calls `on_chunk` for each chunk of the first `size` bytes, in order. Returns false if those bytes cannot be
+ * read, or if the callback or `stop` ended the work. `stop` may be NULL. */
 bool chunk_file(int fd, uint64_t size, struct hash *hash, const atomic_bool *stop, chunk_fn *on_chunk,
                 void *user);

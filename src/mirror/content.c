@@ -1,3 +1,5 @@
+/* Hashes files for a scan, and decides whether a file can be read now or must be postponed because it is
+ * changing (M4). */
 #include "mirror/content.h"
 
 #include "base/text.h"
@@ -15,12 +17,13 @@
 #include <time.h>
 #include <unistd.h>
 
-#define LONGEST 60000000000LL /* ns that one write() may take: a log is open for ever */
-#define LARGE   10000000LL    /* ns of reading that are not to be spent for each write */
-#define WORTH   (1 << 20)     /* bytes of a new file that are waited for until it is whole */
-#define FETCHED (1 << 17)     /* bytes; the kernel goes on from there */
-#define HOLE    (1 << 30)     /* bytes that are hashed before it is seen whether to stop */
-#define TRIES   100           /* pairs of changes, so many that no tick can part them all */
+/* assumed maximum duration of one write(), in ns; needed because a log stays open forever */
+#define LONGEST 60000000000LL
+#define LARGE   10000000LL /* a read that takes more ns than this is not repeated after every write */
+#define WORTH   (1 << 20)  /* minimum size of a new file that is not read until its writer has finished */
+#define FETCHED (1 << 17)  /* bytes of readahead to request; the kernel continues from there */
+#define HOLE    (1 << 30)  /* maximum bytes of a hole to hash between checks of the stop flag */
+#define TRIES   100 /* pairs of test writes; too many for clock ticks to separate every pair by chance */
 
 static int64_t now_ns(clockid_t clock)
 {
@@ -30,11 +33,12 @@ static int64_t now_ns(clockid_t clock)
         return item_time(&t);
 }
 
-/* --- what the file system tells of changes --- */
+/* --- Timestamp granularity of the file system --- */
 
-static bool tells_apart; /* two changes in one tick of its clock, if somebody has looked between them */
+/* two changes within one clock tick get different timestamps if a stat() came between them */
+static bool tells_apart;
 
-/* So does Linux since 6.13 on most file systems. */
+/* Linux 6.13 and later provide fine-grained timestamps on most file systems. */
 bool content_learn(int dir)
 {
         int fd = openat(dir, ".", O_RDWR | O_TMPFILE | O_CLOEXEC, 0600);
@@ -70,7 +74,8 @@ static bool is_fresh(int64_t ctime)
         return age < rest && age > -rest;
 }
 
-/* 0, or a negative errno; -ECANCELED: told to stop. It may be shorter than `size` by now. */
+/* Adds the bytes from `at` to `size` to `l->hash`. `*ret_end` is less than `size` if the file has shrunk.
+ * Returns 0, -ECANCELED if the scan was stopped, or another negative errno. */
 static int hash_from(struct look *l, int fd, uint64_t at, uint64_t size, uint64_t *ret_end)
 {
         static _Thread_local uint8_t buffer[1 << 17];
@@ -134,7 +139,8 @@ static void take(const struct stat *st, struct item *i)
         i->mtime = item_time(&st->st_mtim);
 }
 
-/* One that only grows is as it was, up to the size that it had. */
+/* Reads a file that keeps changing, up to its current size. The file is read twice, and both hashes must
+ * match. This succeeds for a file that only grows. */
 static enum content_read read_busy(struct look *l, int fd, const char *dir, const char *name, struct item *i,
                                    int64_t *ret_ctime)
 {
@@ -150,7 +156,8 @@ static enum content_read read_busy(struct look *l, int fd, const char *dir, cons
                      hash_file(l, fd, i->size, again, &m) == 0 && n == m &&
                      memcmp(i->hash, again, MIRROR_HASH) == 0;
         int64_t now = now_ns(CLOCK_MONOTONIC);
-        /* else one that is large, and rewritten in place, would be read all the time */
+        /* Rest even after a failure; otherwise a large file that is rewritten in place would be read
+         * continuously. */
         busy_took(l->busy, dir, name, now, now - began);
         if (!alike) {
                 text_format(
@@ -166,8 +173,9 @@ static enum content_read read_busy(struct look *l, int fd, const char *dir, cons
 
 enum who_writes { WRITER_NONE, WRITER_THERE, WRITER_UNKNOWN };
 
-/* A write() dates the file when it begins, and may go on for long: what is read meanwhile is torn, and nothing shows it
- * later. Nobody can hold a lease on a file that is open for writing, or mapped so. */
+/* Checks whether a process has the file open or mapped for writing, in which case the kernel refuses a read
+ * lease. This matters because write() sets the timestamp when it begins and can run for a long time. Content
+ * that is read during the write is torn, and no later timestamp reveals that. */
 static enum who_writes find_writer(int fd)
 {
         if (fcntl(fd, F_SETLEASE, F_RDLCK) == -1)
@@ -181,10 +189,12 @@ bool content_is_written(int fd)
         return find_writer(fd) == WRITER_THERE;
 }
 
-/* `*ret_ctime` is 0 while somebody may still be writing: the end of that is an event, and then it is read again.
+/* Reads a file that is expected not to change. `*ret_ctime` is 0 if a writer may still be active; closing the
+ * file then causes a file event, and the file is read again.
  *
- * `seen` is the inode that the name had a moment ago. If another file has taken it since, nothing is said: under that number its
- * content would be taken for the first one's, which is elsewhere by now, and may have the same date (M5). */
+ * `seen` is the inode that the name had a moment ago. If another file has taken the name since, the result is
+ * CONTENT_LATER. Otherwise the new file's content would be recorded for the old inode, which has moved
+ * elsewhere and may have the same timestamp (M5). */
 static enum content_read read_calm(struct look *l, int fd, uint64_t seen, struct item *i, int64_t *ret_ctime)
 {
         struct stat before, after;
@@ -195,10 +205,13 @@ static enum content_read read_calm(struct look *l, int fd, uint64_t seen, struct
         if (before.st_ino != seen)
                 return CONTENT_LATER;
         enum who_writes writer =
-                find_writer(fd); /* after that: whose write() has begun by then is still there, or done */
+                /* This must follow the stat: a write() that had begun by then has either finished or still
+                 * holds the file open. */
+                find_writer(fd);
         if (is_fresh(item_time(&before.st_ctim)) && (writer != WRITER_NONE || !tells_apart))
                 return CONTENT_LATER;
-        if (writer != WRITER_NONE) /* so that the next write through a mapping is seen as a change */
+        /* Start writeback, so that the next write through a mapping updates the timestamp. */
+        if (writer != WRITER_NONE)
                 (void)sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE);
         take(&before, i);
         bool written =
@@ -215,7 +228,8 @@ static enum content_read read_calm(struct look *l, int fd, uint64_t seen, struct
         return CONTENT_READ;
 }
 
-/* M25: a file that has only grown need not be at rest. False: it has to be read like any other. */
+/* Reads a file that has only grown, even while it is being written (M25). Returns false if the file must be
+ * read in the normal way. */
 static bool read_grown(struct look *l, int fd, const char *dir, const char *name, uint64_t seen,
                        struct item *i, int64_t *ret_ctime)
 {
@@ -226,7 +240,7 @@ static bool read_grown(struct look *l, int fd, const char *dir, const char *name
         int64_t ctime = item_time(&before.st_ctim);
         bool closed = find_writer(fd) == WRITER_NONE, fresh = is_fresh(ctime) && (!closed || !tells_apart);
         if (fresh && !busy_note(l->busy, dir, name, now_ns(CLOCK_MONOTONIC), 0))
-                return false; /* the writer may be about to finish */
+                return false; /* The writer may be about to finish. */
         if (!growth_read(l, fd, dir, name, &before, i->hash))
                 return false;
         take(&before, i);
@@ -275,8 +289,9 @@ static bool note_any(void *user, const struct content *c)
         return false;
 }
 
-/* 0: it is small, or has only grown by a part, as a log does; or everybody waits for the first look (M8), or for what is out of
- * sight, and may have been moved here (M6). */
+/* Returns the size of a large new file whose completion is worth waiting for. Returns 0 if the file is small,
+ * or has only grown moderately, like a log. Also returns 0 while the replicas wait for the first scan (M8),
+ * or while content is out of sight and may have been moved to this name (M6). */
 static uint64_t size_of_new(struct look *l, int fd, const char *dir, const char *name)
 {
         bool awaited = l->awaited;
@@ -297,7 +312,8 @@ static uint64_t size_of_new(struct look *l, int fd, const char *dir, const char 
         return told <= size && told >= size / 2 ? 0 : size;
 }
 
-/* Somebody is copying a large file here: its first half is not published. */
+/* Returns true if a large new file is still being written, so that its partial content should not be
+ * published yet. A primary offers such a file for prefetching. */
 static bool is_half(struct look *l, int fd, const char *dir, const char *name, int64_t now)
 {
         uint64_t size = size_of_new(l, fd, dir, name);
@@ -336,11 +352,14 @@ enum content_read content_of(struct look *l, int fd, const char *dir, const char
         int file = openat(fd, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOATIME | O_CLOEXEC);
         int64_t now = now_ns(CLOCK_MONOTONIC);
 
-        if (file == -1 && errno == EPERM) /* somebody else's, and we are not root */
+        /* O_NOATIME is refused for another user's file unless this process is root. */
+        if (file == -1 && errno == EPERM)
                 file = openat(fd, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
         if (file == -1)
                 return errno == ENOENT || errno == ELOOP ? CONTENT_GONE : failed(l, dir, name);
-        if (l->line && foreign_is_run(file)) { /* what is written on a copy is put right */
+        /* Only the primary skips a running disk image. On a replica, local writes to the file are
+         * corrected. */
+        if (l->line && foreign_is_run(file)) {
                 busy_took(l->busy, dir, name, now, 0);
                 close(file);
                 return CONTENT_FOREIGN;

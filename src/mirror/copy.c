@@ -1,3 +1,5 @@
+/* Applies one batch of changes on a replica: first directories, then files, then deletions (M15). Also
+ * computes the position that the batch reaches (M17). */
 #include "mirror/copy.h"
 
 #include "base/text.h"
@@ -16,16 +18,16 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define ROUND_BYTES (64U << 20) /* that show at once, or COPY_ROUND files */
+#define ROUND_BYTES (64U << 20) /* a round ends at this many bytes, or at COPY_ROUND files */
 
 bool copy_stopped(const struct copy *c)
 {
         return c->stop && atomic_load(c->stop);
 }
 
-/* --- beginning --- */
+/* --- Recovery and timeline changes --- */
 
-/* Calls `deal` for each file in that part of the work area. */
+/* Calls `deal` for each file in one part of the work area. */
 static void each_file(struct copy *c, enum tree_part part, void (*deal)(struct copy *c, const char *name))
 {
         int own = openat(c->tree->part[part], ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -52,7 +54,7 @@ static void save_swapped(struct copy *c, const char *name)
         copy_keep_aside(c, TREE_SWAP, name, name);
 }
 
-/* One that the manifest has lost sight of. */
+/* Quarantines a held-back file that the manifest does not list. */
 static void save_held(struct copy *c, const char *name)
 {
         copy_keep_aside(c, TREE_HELD, name, name);
@@ -87,12 +89,13 @@ void copy_follow(struct copy *c, bool again, bool on)
                 copy_hold_no_more(c);
         lines_set(&theirs, (struct stamp){.line = c->line, .version = INT64_MAX});
         manifest_begin(c->manifest);
-        if (on) { /* its first look has seen whatever was on its way then */
+        /* The new timeline's first scan has found every file that was being moved at the restart. */
+        if (on) {
                 manifest_hold_until(c->manifest, c->floor);
                 manifest_leave_on(c->manifest, manifest_number(c->manifest, "seen"), c->line);
         }
         lines_cut(&c->mine, &theirs);
-        c->owed = c->apart = (struct reach){0}; /* they were of the line before */
+        c->owed = c->apart = (struct reach){0}; /* These positions belong to the previous timeline. */
         c->sight = 0;
         manifest_set_lines(c->manifest, "mine", &c->mine);
         (void)manifest_commit(c->manifest);
@@ -110,7 +113,7 @@ void copy_sight(struct copy *c, uint64_t version)
         (void)manifest_commit(c->manifest);
 }
 
-/* --- a part of what is wanted, small enough for memory --- */
+/* --- Rounds: portions of the wanted entries that fit into memory --- */
 
 static bool collect(void *user, const struct wanted *w)
 {
@@ -144,7 +147,8 @@ void round_collect(struct round *r, enum wanted_part part)
         wanted_each(r->copy->manifest, part, WANTED_WAITS, collect, r);
 }
 
-/* The end of a long path, for the reason comes after it. */
+/* Stores the error message in `c->why`. A long path is shortened to its end, so that the reason still
+ * fits. */
 static void explain(struct copy *c, const struct wanted *w, int error)
 {
         static const size_t most = 300;
@@ -181,14 +185,15 @@ void round_finish(struct copy *c, const struct wanted *w, int error)
         explain(c, w, error);
 }
 
-/* Whether the directory is in something that is this machine's own: a mount, a database. */
+/* Returns true if `dir` is within something local to this node that is not replicated, such as a mount or a
+ * database directory. */
 static bool is_left_alone(struct copy *c, const char *dir)
 {
         char path[ITEM_PATH], above[ITEM_PATH];
 
         if (strcmp(dir, c->last) == 0)
                 return c->last_is_left;
-        if (c->last_is_left) /* otherwise the directories above the last one need no second look */
+        if (c->last_is_left) /* Otherwise `c->last` stays, because its ancestors need not be checked again. */
                 c->last[0] = '\0';
         text_copy(path, sizeof(path), dir);
         for (c->last_is_left = false; path[0] && !c->last_is_left && !item_is_within(c->last, path);
@@ -204,7 +209,7 @@ static bool is_left_alone(struct copy *c, const char *dir)
         return c->last_is_left;
 }
 
-/* --- directories --- */
+/* --- Directories --- */
 
 static int dress_directory(struct copy *c, const struct wanted *w)
 {
@@ -223,7 +228,8 @@ static int dress_directory(struct copy *c, const struct wanted *w)
         return error;
 }
 
-/* What is there and below stays as it is on this node. */
+/* Handles a path that the primary does not replicate (ITEM_LEFT). The files at and below that path stay
+ * unchanged on this node. */
 static int leave_alone(struct copy *c, const struct wanted *w)
 {
         struct row r = {
@@ -239,7 +245,8 @@ static int leave_alone(struct copy *c, const struct wanted *w)
         for (size_t i = 0; i < rows.count; i++) {
                 struct wanted below = {.is.kind = ITEM_LEFT};
                 if (wanted_is_gone(c->manifest, path, rows.row[i].name))
-                        continue; /* before it was left alone */
+                        /* This entry was deleted before the primary stopped replicating the path. */
+                        continue;
                 text_copy(below.dir, sizeof(below.dir), path);
                 text_copy(below.name, sizeof(below.name), rows.row[i].name);
                 if (rows.row[i].is.kind == ITEM_DIRECTORY)
@@ -268,7 +275,8 @@ static int do_directory(struct copy *c, const struct wanted *w, uint64_t told)
         return error;
 }
 
-/* Whether what is at that name is this machine's own. What came here after the owner had left that name alone, no look has minded. */
+/* Returns true if the entry at this name is local to this node and must not be replaced. Scans ignore a name
+ * that the primary does not replicate, so anything that has appeared there since is examined here. */
 static bool is_own(struct copy *c, const struct wanted *w, const struct row *r)
 {
         struct row own = {.name = (char *)w->name, .is.kind = ITEM_LEFT};
@@ -288,8 +296,8 @@ static bool is_own(struct copy *c, const struct wanted *w, const struct row *r)
         return is;
 }
 
-/* Whether nothing has to be done: what is at that name, or above it, is no copy and becomes none; or it is here already, as it is
- * told, and only the stamp is new. */
+/* Returns true if the entry needs no work. Either the name or one of its ancestors is local to this node and
+ * not replicated, or the replica already has the entry as published and only records the new stamp. */
 bool round_is_done(struct copy *c, const struct wanted *w)
 {
         char path[ITEM_PATH];
@@ -308,7 +316,7 @@ bool round_is_done(struct copy *c, const struct wanted *w)
                 r.first = w->first;
                 manifest_stamp(c->manifest, w->dir, &r);
         }
-        /* what came and went in it by hand has changed its time, which no look minds */
+        /* Local additions and removals may have changed the directory's mtime, which scans ignore. */
         if (here && r.is.kind == ITEM_DIRECTORY && item_path(w->dir, w->name, path))
                 marks_add(&c->touched, path);
         row_done(&r);
@@ -329,7 +337,7 @@ static int do_directories(struct round *r, uint64_t told)
         return r->error;
 }
 
-/* What was put into directories and taken out has changed their times. */
+/* Restores the mtimes of the directories in which the batch has added or removed entries. */
 static void restore_times(struct copy *c)
 {
         char above[ITEM_PATH];
@@ -350,7 +358,7 @@ static void restore_times(struct copy *c)
         marks_clear(&c->touched);
 }
 
-/* --- deletions --- */
+/* --- Deletions --- */
 
 static int do_deletions(struct round *r, uint64_t told)
 {
@@ -365,7 +373,7 @@ static int do_deletions(struct round *r, uint64_t told)
         return r->error;
 }
 
-/* --- how far it has come --- */
+/* --- Computing the position --- */
 
 struct reaching {
         struct copy *copy;
@@ -382,7 +390,7 @@ static bool lower_by_wanted(void *user, const struct wanted *w)
                 held = row.stamp.version == STAMP_LEFT ? held : row.stamp;
                 row_done(&row);
         }
-        /* a file of an earlier timeline was there before all of this one */
+        /* A file from an earlier timeline precedes every version of the current one. */
         reach_unfinished(&r->reach, r->copy->line, held, w->stamp.line == r->copy->line ? w->first : 0);
         return true;
 }
@@ -396,7 +404,7 @@ static bool lower_by_content(void *user, const struct content *k)
         return true;
 }
 
-/* M17: how far it is, once all of it is on the disk. */
+/* Computes the position that the replica may report once the batch is on disk (M17). */
 static void weigh(struct copy *c, uint64_t told, uint64_t sight)
 {
         struct reaching r = {.copy = c, .reach = reach_begin(told)};
@@ -405,17 +413,18 @@ static void weigh(struct copy *c, uint64_t told, uint64_t sight)
         for (int part = 0; part <= WANTED_FILES; part++)
                 wanted_each(c->manifest, (enum wanted_part)part, WANTED_TRIED, lower_by_wanted, &r);
         manifest_content(c->manifest, CONTENT_LEFT, lower_by_content, &r);
-        if (r.reach.reach == told) /* whatever was lost here by hand is made good */
+        /* The replica has everything, so any content that was lost locally has been restored. */
+        if (r.reach.reach == told)
                 manifest_content_drop(c->manifest, CONTENT_LACKED, INT64_MAX);
         copy_owe(c, &r.reach);
 }
 
 int copy_batch(struct copy *c, uint64_t told, uint64_t sight)
 {
-        struct round r = {
-                .copy = c,
-                .piece = malloc(COPY_ROUND *
-                                sizeof(*r.piece))}; /* 4 MiB: not to be filled with zeros each time */
+        struct round r = {.copy = c,
+                          .piece = malloc(COPY_ROUND *
+                                          /* This is 4 MiB, so avoid calloc() clearing it for every batch. */
+                                          sizeof(*r.piece))};
         int error = r.piece ? 0 : -ENOMEM;
 
         c->done = c->unfinished = c->unchanged = 0;

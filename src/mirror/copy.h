@@ -1,8 +1,9 @@
-/* copy.h - changes this node's tree into what its owner tells, and loses nothing on the way.
+/* Applies the changes that the primary has published to a replica's tree, without losing data. The replica's
+ * thread (follow.c) is the main caller.
  *
- * New content is made in the work area, is on the disk before it shows, and changes places with what is there
- * (M12). Only then the old file is judged (M13). The owner's side is behind two functions, so that a test plays
- * it in memory. */
+ * New content is created in the work area, flushed to disk, and then atomically exchanged with the old file
+ * (M12). Only afterward does the replica decide whether to keep the old file (M13). The primary is accessed
+ * through the callbacks in struct copy_owner, so that tests can simulate it in memory. */
 #pragma once
 
 #include "base/instant.h"
@@ -18,32 +19,36 @@
 #include <stdio.h>
 
 struct copy_owner {
-        /* Asks for the content of a file from `offset` on; the answers come in the order of the questions. 0, or a negative
-         * errno: nothing more can be had. */
+        /* Requests the content of a file from `offset` on. Replies arrive in the order of the requests.
+         * Returns 0, or a negative errno if the connection is lost. */
         int (*ask)(void *user, const struct wanted *w, uint64_t offset);
-        /* Writes the next answer into `fd`, at its offset. 0; -ESTALE: the owner has it no more so;
-         * -ENOSPC and the like: it cannot be written here, and the answer is passed over; -ENOTCONN: nothing
-         * more can be had. */
+        /* Writes the next reply into `fd` at the reply's offset. Returns 0, or -ESTALE if the primary no
+         * longer has that content, or -ENOTCONN if the connection is lost. After a local write error such as
+         * -ENOSPC, the rest of the reply is discarded and the error is returned. */
         int (*receive)(void *user, const struct wanted *w, int fd);
-        /* Makes `fd`, which has the size that is wanted, from the `size` bytes of an older content in `from` and what only the
-         * owner has, while no question is open. `cloned`: so far it is that content, else empty. As receive(); -ENOENT: it
-         * has to come as a whole. It may pass the beginning of the new file to copy_stream(). */
+        /* Performs a delta transfer: fills `fd`, which already has the final size, from the `size` bytes of
+         * the older file `from` and from the parts that only the primary has. No request may be outstanding.
+         * If `cloned` is set, `fd` starts as a reflink of `from`; otherwise it is empty. The callback may
+         * pass the beginning of the new file to copy_stream(). Returns the same values as receive(), or
+         * -ENOENT if the whole file must be transferred. */
         int (*change)(void *user, const struct wanted *w, int from, uint64_t size, int fd, bool cloned);
-        /* The content, if it came with the news; NULL: it did not, or there is no such function. */
+        /* Returns the content if it arrived inline with the entry, or NULL. The callback may be NULL. */
         const void *(*along)(void *user, const struct wanted *w);
-        /* A file without a name that probably has the first `*ret_size` bytes of the content; the copy's hash continues after them.
-         * The descriptor is the caller's. -ENOENT: there is none. May be NULL. */
+        /* Returns an unnamed file that probably holds the first `*ret_size` bytes of the content, or -ENOENT.
+         * The hash state in struct copy then covers those bytes. The caller closes the descriptor. The
+         * callback may be NULL. */
         int (*prefetched)(void *user, const struct wanted *w, uint64_t *ret_size);
         void *user;
 };
 
-/* copy_small.c */
+/* The small files of a batch that are created ahead of time (copy_small.c). */
 #define SMALL_MOST 1024
 struct small_files {
         const struct copy *copy;
-        size_t count, next, open; /* so far; the first that may have to be begun; begun and not taken */
-        bool helped;              /* by a thread */
-        bool waits;               /* small_take() does, for one that is being made */
+        /* files added; first file that may not be started yet; files started but not yet taken */
+        size_t count, next, open;
+        bool helped; /* the helper thread is running */
+        bool waits;  /* small_take() is waiting for a file that is being created */
         bool ends;
         pthread_t helper;
         pthread_mutex_t lock;
@@ -52,18 +57,18 @@ struct small_files {
                 uint64_t version;
                 struct item is;
                 const void *bytes;
-                int fd; /* or a negative errno */
+                int fd; /* descriptor or negative errno */
                 bool begun, made;
         } file[SMALL_MOST];
 };
 
-/* copy_move.c */
+/* The state of renames on a replica (copy_move.c). */
 struct moves {
-        FILE *journal; /* NULL: not open */
+        FILE *journal; /* NULL if not open */
         bool unsynced;
         bool listed; /* reusable_list() was called in this batch */
         size_t held_count;
-        struct moved_file { /* the large files that were held back last */
+        struct moved_file { /* ring of the large files that were most recently held back */
                 uint64_t number, size;
                 uint8_t hash[MIRROR_HASH];
         } held[256];
@@ -77,31 +82,33 @@ struct copy {
         const atomic_bool *stop;       /* may be NULL */
         struct copy_owner owner;
         struct deletions *deletions; /* may be NULL */
-        struct owners *owners;       /* of the connection to the primary; may be NULL */
-        const struct stat *expected; /* the only file to replace (exchange_guard.h); may be NULL */
+        struct owners *owners;       /* ID mapping of the connection to the primary; may be NULL */
+        const struct stat *expected; /* if not NULL, the only file that may be replaced (exchange_guard.h) */
 
-        uint64_t line;     /* that is followed */
-        uint64_t floor;    /* its first look ended there */
-        struct lines past; /* what it contains */
-        struct lines mine; /* what this copy contains */
+        uint64_t line;     /* the primary's timeline */
+        uint64_t floor;    /* version at the end of the primary's first scan */
+        struct lines past; /* earlier timelines that the primary's timeline contains */
+        struct lines mine; /* timelines that this replica contains */
 
-        uint64_t number; /* of the next file in the work area: never used before */
-        char aside[64];  /* where what is kept aside goes, in its part of the work area; "": not made yet */
+        uint64_t number; /* name of the next file in the work area; never reused */
+        char aside[64];  /* quarantine directory within TREE_ASIDE; "" until it is created */
         uint64_t kept_aside;
-        struct marks
-                touched; /* directories into which this batch puts something, or out of which it takes it */
-        char last[ITEM_PATH]; /* a directory, and whether it is in something of this machine's own */
+        struct marks touched; /* directories in which this batch adds or removes entries */
+        /* the last directory passed to is_left_alone(); `last_is_left` caches the result */
+        char last[ITEM_PATH];
         bool last_is_left;
-        uint64_t done, unfinished; /* of the last batch */
-        uint64_t unchanged;        /* of those that are done, the entries that needed no change */
+        uint64_t done, unfinished; /* entry counts of the last batch */
+        uint64_t unchanged;        /* entries in `done` that needed no change */
 
-        /* copy_sync.c */
-        bool owes;         /* the tree has more than is on the disk for certain; */
-        struct reach owed; /* once that is there, so much may be claimed (M17) */
-        uint64_t sight;    /* for copy_sight(): of the newest batch that was whole and is on the disk */
+        /* The following fields belong to copy_sync.c. */
+        bool owes;         /* the tree has changes that may not be on disk yet */
+        struct reach owed; /* the position to report once those changes are on disk (M17) */
+        uint64_t sight;    /* argument for copy_sight(), from the newest batch that is complete and on disk */
         instant owed_since;
-        span sync_took; /* the last one for all of the file system */
-        bool syncs; /* a thread does one, after which `apart` may be claimed; the rest is its own until it is done */
+        span sync_took; /* duration of the last sync of the whole file system */
+        /* A background sync is running, after which the position `apart` may be reported. The `apart_*`
+         * results belong to the sync thread until it finishes. */
+        bool syncs;
         struct reach apart;
         pthread_t syncer;
         atomic_bool apart_done;
@@ -109,130 +116,149 @@ struct copy {
         span apart_took;
 
         struct moves moves;
-        unsigned spools;                     /* copy_update.c: appends that wait in memory, */
-        uint8_t extended[1024][MIRROR_HASH]; /* and contents that were recently appended to */
-        bool streams;                        /* copy_make.c: a whole file is being received, */
-        uint64_t streamed;                   /* and so many bytes of it are hashed */
+        unsigned spools;                     /* appends that are buffered in memory (copy_update.c) */
+        uint8_t extended[1024][MIRROR_HASH]; /* hashes of contents that were recently appended to */
+        bool streams;                        /* received data is hashed as it arrives (copy_make.c) */
+        uint64_t streamed;                   /* bytes of the current file that have been hashed in this way */
 
-        struct small_files small; /* of this batch */
-        bool ahead;               /* the tree has what the manifest could not take: it has to be looked at */
-        bool full;                /* there was no room for some of it */
-        char why[TREE_WHY];       /* the last thing that did not work */
+        struct small_files small; /* small files of the current batch */
+        bool ahead;         /* the tree has changes that the manifest failed to record, so a scan is needed */
+        bool full;          /* part of the batch failed for lack of space */
+        char why[TREE_WHY]; /* message for the last failure */
 };
 
-/* Tidies up what a crash has left in the work area. */
+/* Cleans up the files that a crash has left in the work area. */
 void copy_recover(struct copy *c);
-/* Of what is held back nobody will say any more where it went (M14). */
+/* Quarantines all held-back files. Called when no primary can report any more whether they were moved or
+ * deleted (M14). */
 void copy_hold_no_more(struct copy *c);
-/* A timeline is followed from now on: `c` has its line, floor and past (M18). `again`: it was before this process began;
- * `on`: it goes on with the one that was followed. */
+/* Starts replicating the timeline that `c->line`, `c->floor` and `c->past` describe, and recalculates the
+ * position (M18). `again` means that this node already replicated this timeline before the process started.
+ * `on` means that the timeline continues the previous one after a restart of the same primary. */
 void copy_follow(struct copy *c, bool again, bool on);
-/* News are heard from now on, and carried out by copy_batch() at most once, until small_end(). */
+/* Starts collecting the small files of a reply from the primary. At most one copy_batch() may run before
+ * small_end(). */
 void small_begin(struct small_files *s, const struct copy *c);
-/* Begins to make a file of which the content has come along, which stays as it is until small_end(). */
+/* Starts creating a file whose content arrived inline. The content must remain valid until small_end(). */
 void small_add(struct small_files *s, const struct wanted *w);
 void small_end(struct small_files *s);
-/* Carries out all that is wanted (manifest.h), as far as it goes; `told` is the version up to which that is all, `sight`
- * that up to which nothing is out of the owner's. 0, or a negative errno: the rest was not tried. */
+/* Applies as many of the wanted entries (manifest.h) as possible. `told` is the version up to which the
+ * primary has published all changes. `sight` is the version up to which no content is out of sight on the
+ * primary. Returns 0, or a negative errno if the batch was aborted. */
 int copy_batch(struct copy *c, uint64_t told, uint64_t sight);
-/* Whether the position waits for a sync: of the next batch, or one of its own that is under way. */
+/* Returns true if the position is waiting for a sync, either the next batch's or one that runs in the
+ * background. */
 bool copy_owes(const struct copy *c);
-/* Waits until it has its due. 0 or a negative errno. */
+/* Waits until the applied changes are on disk, and advances the position. Returns 0 or a negative errno. */
 int copy_settle(struct copy *c);
-/* Nothing that the owner dropped up to that version is out of its sight any more. */
+/* Releases the files that were held back until `version`, because the primary has nothing out of sight up to
+ * that version (M14). */
 void copy_sight(struct copy *c, uint64_t version);
 
-/* What a name in the tree was when it got there; {0}: it has to be looked at. */
+/* The inode and ctime of a file just after it was put into the tree. Zero means that the next scan must
+ * examine the file. */
 struct placed {
         uint64_t inode;
         int64_t ctime;
 };
 
-/* --- between the files copy*.c ---
- * copy.c        batches: what comes first, how far it has come
- * copy_files.c  the files of a batch, round by round
- * copy_make.c   new files
- * copy_move.c   files that get another name
- * copy_update.c files that change in place
- * copy_place.c  in and out of the tree; what becomes of the old
- * copy_small.c  small new files, made while others are put into the tree
- * copy_sync.c   what is on the disk for certain */
+/* --- Internal interface of copy*.c ---
+ *   copy.c         the order of work in a batch, and the resulting position
+ *   copy_files.c   the files of a batch, in rounds
+ *   copy_make.c    creating new files in the work area
+ *   copy_move.c    renamed files
+ *   copy_update.c  files that are changed in place
+ *   copy_place.c   moving files into and out of the tree, and the fate of the old files
+ *   copy_small.c   small new files, created while others are put into the tree
+ *   copy_sync.c    syncing to disk */
 
-/* Whether it is to be given up. */
+/* Returns true if the work is to be aborted. */
 bool copy_stopped(const struct copy *c);
-/* Makes the item as part[TREE_NEW]/`number` from what is here. 0; -ENOENT: only the owner has the content. */
+/* Creates the item as part[TREE_NEW]/`number` from local data. Returns 0, -ENOENT if only the primary has the
+ * content, or another negative errno. */
 int copy_make(struct copy *c, const struct wanted *w, uint64_t number);
-/* The same as a hard link to another name of the file. */
+/* Works like copy_make(), but creates a hard link to another name of the same file. */
 int copy_link(struct copy *c, const struct wanted *w, uint64_t number);
-/* The same from the owner's next answer. */
+/* Creates part[TREE_NEW]/`number` from the primary's next reply. */
 int copy_receive(struct copy *c, const struct wanted *w, uint64_t number);
-/* The same from prefetched data and the primary's rest, while no request is open. -ENOENT: there is none, or it was not that content. */
+/* Creates part[TREE_NEW]/`number` from prefetched data, and fetches the rest from the primary. No request may
+ * be outstanding. Returns -ENOENT if nothing was prefetched or the result has the wrong hash. */
 int copy_complete(struct copy *c, const struct wanted *w, uint64_t number);
-/* To be called for the data of each answer, which is hashed on its way to the disk. */
+/* Hashes received data on its way to the disk. To be called for the data of each reply. */
 void copy_stream(struct copy *c, const void *bytes, size_t n, uint64_t offset);
-/* The content that came with the news; NULL: none did, or it is not what was told. */
+/* Returns the content that arrived inline with the entry, or NULL if there is none or its hash is wrong. */
 const void *copy_came(const struct copy *c, const struct wanted *w);
-/* Makes the item as above from that. -ENOENT: there is none. */
+/* Creates part[TREE_NEW]/`number` from inline content. Returns -ENOENT if there is none. */
 int copy_take(struct copy *c, const struct wanted *w, uint64_t number);
-/* The same from what is at that name, changed by the owner's word. -ENOENT: there is nothing like it. */
+/* Creates part[TREE_NEW]/`number` by a delta transfer against the current file of that name. Returns -ENOENT
+ * if there is no suitable file. */
 int copy_change(struct copy *c, const struct wanted *w, uint64_t number);
-#define COPY_LARGE (1 << 20) /* bytes from which on that is tried */
-/* Creates part[TREE_NEW]/`number`. A descriptor, or a negative errno. */
+#define COPY_LARGE (1 << 20) /* minimum file size for a delta transfer */
+/* Creates the empty file part[TREE_NEW]/`number`. Returns a descriptor or a negative errno. */
 int copy_open_new(const struct copy *c, uint64_t number);
-/* Closes the new file, which stays if there is no `error` and it has the wanted content. */
+/* Verifies the new file's hash, sets its attributes and closes `fd`. Removes the file if `error` is set or
+ * any step fails. Returns 0 or a negative errno. */
 int copy_finish_file(struct copy *c, int fd, const struct wanted *w, uint64_t number, int error);
-/* Takes a new file away again. */
+/* Removes part[TREE_NEW]/`number`. */
 void copy_drop(const struct copy *c, uint64_t number);
-/* Waits until a power cut cannot leave a half of the new files of these numbers, wherever they are put. */
-#define COPY_EACH 128 /* that are open at once */
+#define COPY_EACH 128 /* maximum number of files that copy_sync_new() has open at once */
+/* Flushes the new files with these numbers, so that a power failure cannot leave them incomplete after they
+ * are put into the tree. */
 int copy_sync_new(struct copy *c, const uint64_t *number, size_t count);
-/* The same for one that is open. */
+/* Works like copy_sync_new() for one open file. */
 int copy_wait_for(const struct copy *c, int fd);
-/* The end of a batch: so much may be claimed when all of it is on the disk. */
+/* Ends a batch. `r` is the position that may be reported once all of the batch is on disk. */
 void copy_owe(struct copy *c, const struct reach *r);
-/* Whether a file is still as the manifest has it. */
+/* Returns true if the file with the status `st` still matches its manifest row. */
 bool copy_is_known(const struct row *r, const struct stat *st);
-/* The ctime of a row whose file this replica has linked or unlinked. The other attributes tell whether the file is as recorded. */
+/* The ctime in a row whose file this replica has linked or unlinked. The other attributes then decide whether
+ * the file matches the row. */
 #define COPY_TOUCHED (-1)
-/* Opens the file for reading if it is still as the manifest has it. A descriptor, or a negative errno. */
+/* Opens the file for reading if it still matches its manifest row. Returns a descriptor or a negative
+ * errno. */
 int copy_open_known(const struct copy *c, const char *dir, const struct row *r);
-/* Whether a file in the tree, or one that is held back, has that content. */
+/* Returns true if a file in the tree or a held-back file has this content. */
 bool copy_has_content(struct copy *c, const uint8_t hash[static MIRROR_HASH]);
-/* Whether an unchanged file at `path` would not be quarantined when it is replaced (M13). */
+/* Returns true if the unchanged file at `path` would not be quarantined when it is replaced (M13). */
 bool copy_may_discard(struct copy *c, const char *path, const struct row *r);
-/* Adds that range of the file to `c->hash`. 0 or a negative errno. */
+/* Adds the bytes from `from` to `to` of the file to `c->hash`. Returns 0 or a negative errno. */
 int copy_hash(struct copy *c, int fd, uint64_t from, uint64_t to);
 /* Fills the empty file `to` with a reflink or a copy of `from`. */
 int copy_bytes(struct copy *c, int from, int to, uint64_t size);
-/* Gives an open file another name. 0 or a negative errno. */
+/* Links the open file as `name` in the directory `at`. Returns 0 or a negative errno. */
 int copy_name_file(int fd, int at, const char *name);
-/* Gives it all that is no content. */
+/* Sets the file's owner, extended attributes, mode and modification time. Returns 0 or a negative errno. */
 int copy_dress(int fd, const struct item *is);
 int copy_date(int fd, int64_t mtime);
-/* All of it, or a negative errno. */
+/* Writes all `n` bytes at `offset`. Returns 0 or a negative errno. */
 int copy_write(int fd, const void *bytes, size_t n, uint64_t offset);
-/* Begins to write out the first `size` bytes when there are COPY_PIECE more of them than `*out`, which grows: of a large file
- * less is to be waited for at its end. */
+/* copy_write_out() starts writeback of the bytes from `*out` to `size` once there are COPY_PIECE of them, and
+ * advances `*out`. This shortens the final sync of a large file. */
 #define COPY_PIECE (16 << 20)
 void copy_write_out(int fd, uint64_t size, uint64_t *out);
-/* Puts it into the tree, and what was there where it belongs. `file`: a descriptor of it where it has no name yet, else -1.
- * `told`: as of copy_batch(). It has to be noted then as it was seen there. */
+/* Puts the new entry into the tree, and discards, holds back or quarantines the old one. `file` is the
+ * descriptor of a new file that has no name yet, or -1. `told` is as for copy_batch(). After success, the
+ * caller must pass `*ret_placed` to copy_note(). */
 int copy_place(struct copy *c, const struct wanted *w, uint64_t number, int file, uint64_t told,
                struct placed *ret_placed);
+/* Records a placed entry in the manifest. */
 void copy_note(struct copy *c, const struct wanted *w, const struct placed *s);
-/* NULL: it is none of those that are made already. */
+/* Returns the small file that was prepared for `w`, or NULL. */
 struct small_file *small_find(struct small_files *s, const struct wanted *w);
-/* Once, when no power cut halves it any more: the caller's descriptor, or a negative errno. */
+/* Waits until the small file is safe against a power failure. Returns a descriptor that the caller must
+ * close, or a negative errno. May be called only once for each file. */
 int small_take(struct small_files *s, struct small_file *f);
-/* The owner leaves alone what is at `path` from now on. Whether a file is here that it had told: that stays, and is older than what
- * the same owner will tell. */
+/* Handles a path that the primary has stopped replicating. Returns true if the replica has a published file
+ * there. That file stays, and counts as older than anything that the same primary publishes for the path
+ * later. */
 bool copy_leave(struct copy *c, const struct wanted *w, const char *path);
-/* Takes a name out of the tree. */
+/* Removes an entry from the tree. Returns 0 or a negative errno. */
 int copy_remove(struct copy *c, const struct wanted *w, uint64_t told);
-/* Keeps part/`number` for good, as `path`. */
+/* Quarantines `file` from the given part of the work area under the name `path`. */
 void copy_keep_aside(struct copy *c, enum tree_part part, const char *file, const char *path);
 
-#define COPY_ROUND 1024 /* files that show at once */
+#define COPY_ROUND 1024 /* maximum number of files in one round */
 
 #define COPY_FILE 24
+/* Formats `number` as a file name in the work area, and returns `text`. */
 const char *copy_file(uint64_t number, char text[static COPY_FILE]);

@@ -1,4 +1,5 @@
-/* The files and symbolic links of a batch: each round of them is prepared in the work area and then put into the tree. */
+/* Applies the files and symbolic links of a batch on a replica. Each round of files is prepared in the work
+ * area and then put into the tree. */
 #include "mirror/copy_round.h"
 
 #include "mirror/copy_move.h"
@@ -7,8 +8,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#define WINDOW       128   /* questions that travel together, */
-#define WINDOW_BYTES 32768 /* or as much of them: who answers need not wait for the rest */
+#define WINDOW 128 /* maximum number of pipelined requests */
+/* maximum total size of those requests, so that the primary need not wait for the rest */
+#define WINDOW_BYTES 32768
 
 static bool find_alike(struct round *r, size_t i)
 {
@@ -60,7 +62,8 @@ static void request(struct round *r, struct piece *p, enum made made)
                 take_answers(r);
 }
 
-/* Makes a new file from what is here, from the differences to an older file, or from the primary's whole file. */
+/* Creates a new file from local data, by a delta transfer, or by requesting the whole file from the
+ * primary. */
 static void make_new(struct round *r, struct piece *p)
 {
         struct copy *c = r->copy;
@@ -129,11 +132,13 @@ static void make_files(struct round *r)
         take_answers(r);
         for (size_t i = 0; i < r->count; i++)
                 if (r->piece[i].made ==
-                    MADE_TAIL) /* without an answer; it may be a link to a file in the tree */
+                    /* The request got no reply. Remove the work file, which may be a link to a file in the
+                     * tree. */
+                    MADE_TAIL)
                         copy_drop(c, r->piece[i].number);
 }
 
-/* Other names of a file that was made in this round. */
+/* Creates the additional hard links to files that were created in this round. */
 static void make_alike(struct round *r)
 {
         int at = r->copy->tree->part[TREE_NEW];
@@ -144,7 +149,7 @@ static void make_alike(struct round *r)
                 if (p->made != MADE_ALIKE)
                         continue;
                 if (r->piece[p->alike].made == MADE_UPDATE) {
-                        p->made = MADE_NOT; /* the next round finds the updated file */
+                        p->made = MADE_NOT; /* The next round will find the updated file. */
                         continue;
                 }
                 bool made = r->piece[p->alike].made == MADE_NEW &&
@@ -156,7 +161,9 @@ static void make_alike(struct round *r)
         }
 }
 
-/* M12: else a power cut leaves halves. And what is in the tree and could not be written down would pass for somebody's own. */
+/* Prepares the round's files for placement (M12). The files are flushed, so that a power failure cannot leave
+ * them incomplete. The manifest must have free space, because a placed file without a row would be mistaken
+ * for a local change. */
 static int prepare_made(struct round *r)
 {
         uint64_t number[COPY_ROUND];
@@ -187,7 +194,8 @@ static int place(struct round *r, struct piece *p, int not_ready, uint64_t told)
         return error;
 }
 
-/* Nobody has to wait until it is written down where they are: that counts when all of it does. */
+/* Puts all files of the round into the tree, and only then records them in the manifest. Readers thus need
+ * not wait for the manifest, whose rows take effect only when the whole round is committed. */
 static void place_made(struct round *r, int not_ready, uint64_t told)
 {
         for (size_t i = 0; i < r->count; i++) {

@@ -1,3 +1,5 @@
+/* Creates new files, symbolic links and directories in a replica's work area, from local data or from data
+ * that the primary sends. */
 #include "mirror/copy.h"
 
 #include "base/text.h"
@@ -11,7 +13,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-#define HOLE (1 << 30) /* bytes that are hashed before it is seen whether to stop */
+#define HOLE (1 << 30) /* maximum bytes of a hole to hash between checks of the stop flag */
 
 const char *copy_file(uint64_t number, char text[static COPY_FILE])
 {
@@ -54,7 +56,7 @@ int copy_dress(int fd, const struct item *is)
 {
         struct stat st;
 
-        /* the owner first: it takes away set-user-ID and capabilities */
+        /* Set the owner first, because fchown() clears the set-user-ID bit and file capabilities. */
         if ((fstat(fd, &st) == -1 || st.st_uid != is->uid || st.st_gid != is->gid) &&
             fchown(fd, is->uid, is->gid) == -1)
                 return -errno;
@@ -64,9 +66,10 @@ int copy_dress(int fd, const struct item *is)
         return fchmod(fd, is->mode) == -1 ? -errno : copy_date(fd, is->mtime);
 }
 
-/* --- content that is here already --- */
+/* --- Creating files from local content --- */
 
-/* Each name of a file that comes or goes changes the ctime of all of them: then the rest has to be as it was told. */
+/* Adding or removing a hard link changes the file's ctime. For such files, the size, mode, owner and mtime
+ * are compared instead. */
 bool copy_is_known(const struct row *r, const struct stat *st)
 {
         if (r->is.kind != ITEM_FILE || !S_ISREG(st->st_mode) || r->ctime == 0 || r->inode != st->st_ino)
@@ -127,7 +130,7 @@ int copy_bytes(struct copy *c, int from, int to, uint64_t size)
         return copy_stopped(c) ? -ECANCELED : 0;
 }
 
-/* `c->hash` has the first `hashed` bytes. */
+/* Works like copy_finish_file() when `c->hash` already covers the first `hashed` bytes. */
 static int finish_from(struct copy *c, int fd, const struct wanted *w, uint64_t number, uint64_t hashed,
                        int error)
 {
@@ -137,7 +140,7 @@ static int finish_from(struct copy *c, int fd, const struct wanted *w, uint64_t 
                 error = copy_hash(c, fd, hashed, w->is.size);
         hash_end(c->hash, hash);
         if (!error && memcmp(hash, w->is.hash, MIRROR_HASH) != 0)
-                error = -ESTALE; /* M12 */
+                error = -ESTALE; /* The hash must match (M12). */
         if (!error && w->is.size >= COPY_LARGE)
                 hash_keep(c->hash, NULL);
         if (!error)
@@ -154,7 +157,7 @@ int copy_finish_file(struct copy *c, int fd, const struct wanted *w, uint64_t nu
         return finish_from(c, fd, w, number, 0, error);
 }
 
-/* Takes over `from`. */
+/* Creates the new file as a copy of `from`, and closes `from`. */
 static int make_from(struct copy *c, int from, const struct wanted *w, uint64_t number)
 {
         int fd = copy_open_new(c, number), error = fd < 0 ? fd : copy_bytes(c, from, fd, w->is.size);
@@ -188,7 +191,8 @@ int copy_open_known(const struct copy *c, const char *dir, const struct row *r)
         return -ESTALE;
 }
 
-/* Two names of one file at the owner are so here. */
+/* Links the new name to the file of row `r`, so that hard links on the primary are also hard links on the
+ * replica. */
 static bool link_to(void *user, const char *dir, const struct row *r)
 {
         struct source *s = user;
@@ -331,7 +335,7 @@ const void *copy_came(const struct copy *c, const struct wanted *w)
         hash_begin(c->hash);
         hash_add(c->hash, bytes, w->is.size);
         hash_end(c->hash, hash);
-        return memcmp(hash, w->is.hash, MIRROR_HASH) == 0 ? bytes : NULL; /* M12 */
+        return memcmp(hash, w->is.hash, MIRROR_HASH) == 0 ? bytes : NULL; /* The hash must match (M12). */
 }
 
 int copy_take(struct copy *c, const struct wanted *w, uint64_t number)
@@ -354,7 +358,8 @@ int copy_take(struct copy *c, const struct wanted *w, uint64_t number)
 
 void copy_stream(struct copy *c, const void *bytes, size_t n, uint64_t offset)
 {
-        if (!c->streams || offset != c->streamed) /* after a hole, the rest is read from the file */
+        /* After a hole, finish_from() hashes the rest from the file. */
+        if (!c->streams || offset != c->streamed)
                 return;
         hash_add(c->hash, bytes, n);
         c->streamed += n;
@@ -367,7 +372,7 @@ int copy_receive(struct copy *c, const struct wanted *w, uint64_t number)
         hash_begin(c->hash);
         c->streams = true;
         c->streamed = 0;
-        /* what cannot be written here has to be taken off the connection all the same */
+        /* Even if the file could not be created, the reply must be read from the connection. */
         error = c->owner.receive(c->owner.user, w, fd);
         c->streams = false;
         if (fd < 0)
@@ -395,7 +400,8 @@ int copy_complete(struct copy *c, const struct wanted *w, uint64_t number)
         return error == -ESTALE ? -ENOENT : error;
 }
 
-/* How much of an older file helps: one that is much shorter is not worth the questions. */
+/* Opens the current file of that name as the base of a delta transfer. A much shorter file is not worth the
+ * additional requests. */
 static int open_older(struct copy *c, const struct wanted *w, uint64_t *ret_size)
 {
         struct row r;

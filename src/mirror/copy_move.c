@@ -1,5 +1,8 @@
-/* While both names exist, a write through one would change the other. A journal in the work area therefore lists the pairs until the
- * batch is complete. Each record is a letter and the new name, then the old name; both strings end with a null byte. */
+/* Applies renames on a replica by linking the new name to the existing file (M26).
+ *
+ * While both names exist, a write through one would change the other. A journal in the work area therefore
+ * lists the pairs until the batch is complete. Each record consists of a type letter, the new name and the
+ * old name; both names are null-terminated. */
 #include "mirror/copy_move.h"
 
 #include "base/log.h"
@@ -16,8 +19,8 @@
 
 #define JOURNAL  ".moves" /* copy_recover() skips names that begin with a dot */
 #define DELETED  'D'      /* the primary has deleted the old name */
-#define REPLACED 'R'      /* the old name has another content on the primary */
-#define HELD     'H'      /* the old name was gone already */
+#define REPLACED 'R'      /* the old name has different content on the primary */
+#define HELD     'H'      /* the old name was already gone, and the file was held back */
 
 static FILE *open_journal(const struct copy *c, int flags, const char *mode)
 {
@@ -61,9 +64,10 @@ void move_end(struct copy *c)
         m->unsynced = m->listed = false;
 }
 
-/* --- taking a file --- */
+/* --- Reusing a file --- */
 
-/* Takes over `fd`. Only a file that has no other name and no writer can become another file. */
+/* Links the open file into the work area, and closes `fd`. A file can be reused only if it has no other name
+ * and no writer. */
 static bool link_new(const struct copy *c, int fd, uint64_t size, uint64_t number)
 {
         char name[COPY_FILE];
@@ -92,7 +96,8 @@ static bool take_held(struct copy *c, const struct wanted *w, uint64_t number, u
         return false;
 }
 
-/* The file at the old name keeps its content and becomes one of several links: nothing has to be separated afterward. */
+/* Links the new name to a file that keeps its old name as well, because the two are hard links on the
+ * primary. The names need not be separated afterward. */
 static bool adopt(struct copy *c, const struct wanted *w, uint64_t number, const char *dir, struct row *r)
 {
         struct item is = r->is;
@@ -110,7 +115,7 @@ static bool lend(struct copy *c, const struct wanted *w, uint64_t number, const 
 {
         char path[ITEM_PATH];
 
-        /* a file that would be quarantined must stay as it is (M13) */
+        /* A file that would be quarantined must stay unchanged (M13). */
         if (!item_path(k->dir, k->name, path) || !copy_may_discard(c, path, r) ||
             !link_new(c, copy_open_known(c, k->dir, r), r->is.size, number))
                 return false;
@@ -142,7 +147,8 @@ static void list_reusable(struct copy *c)
         c->moves.listed = true;
 }
 
-/* The old name, if it is still there, shows the new attributes as well. */
+/* Sets the wanted attributes on the linked file. If the old name still exists, it shows the new attributes
+ * too. */
 static bool give_attributes(struct copy *c, const struct wanted *w, uint64_t number)
 {
         char name[COPY_FILE];
@@ -217,7 +223,7 @@ void move_keep(struct copy *c, const struct wanted *w)
         reusable_drop(c->manifest, w->dir, w->name);
 }
 
-/* --- one name for each file --- */
+/* --- Separating the old and new names --- */
 
 static int stat_path(const struct copy *c, const char *path, struct stat *ret_stat)
 {
@@ -248,7 +254,7 @@ static bool is_in_tree(struct copy *c, uint64_t inode)
         return path[0] && stat_path(c, path, &st) == 0 && st.st_ino == inode;
 }
 
-/* Held-back files that are in the tree again have been found (M14). */
+/* Releases the held-back files that have been linked into the tree again (M14). */
 static void release_moved(struct copy *c)
 {
         int at = c->tree->part[TREE_HELD], own = openat(at, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
@@ -265,7 +271,7 @@ static void release_moved(struct copy *c)
                 close(own);
 }
 
-/* Each link that came or went has changed the file's ctime. */
+/* Updates the ctime in the file's row, because adding and removing links has changed it. */
 static void refresh(struct copy *c, const char *path)
 {
         char dir[ITEM_PATH];
@@ -282,7 +288,7 @@ static void refresh(struct copy *c, const char *path)
         row_done(&r);
 }
 
-/* Puts a copy of the file at its name. */
+/* Replaces the file at `name` with a copy of itself, which breaks the hard link. */
 static int unshare_file(struct copy *c, int at, const char *name, const struct stat *st, uint64_t *ret_inode)
 {
         struct item is = {.mode = st->st_mode & 07777,
@@ -313,7 +319,7 @@ static int unshare_file(struct copy *c, int at, const char *name, const struct s
         return error;
 }
 
-/* The old name is removed if the primary has deleted it, and otherwise gets a file of its own. */
+/* Removes the old name if `deleted` is set, and otherwise gives the old name its own copy of the file. */
 static int separate(struct copy *c, const char *old, const struct stat *st, bool abandoned, bool deleted)
 {
         char dir[ITEM_PATH];
@@ -369,7 +375,7 @@ void move_settle(struct copy *c, bool abandoned)
         free(new);
         free(old);
         (void)fclose(f);
-        /* a later batch must not find a record that says to delete a name */
+        /* Remove the journal, so that a later batch does not act on a stale record and delete a name. */
         if (settled || abandoned)
                 unlinkat(c->tree->part[TREE_NEW], JOURNAL, 0);
 }

@@ -1,22 +1,27 @@
-/* copy_move.h - gives a file that the primary has renamed its new name on the replica, without copying it (M26).
+/* Applies a rename on a replica without copying the file (M26).
  *
- * The new name is a hard link to the file. The old name stays until the batch removes or replaces it, as it would beside a copy. */
+ * The new name is created as a hard link to the file. The old name stays until the batch removes or replaces
+ * it, just as if the file had been copied. */
 #pragma once
 
 #include "mirror/copy.h"
 
-/* Makes part[TREE_NEW]/`number` from a file with that content that is leaving its name. False: there is none. */
+/* Creates part[TREE_NEW]/`number` as a link to a file that has the wanted content and is losing its name.
+ * Returns false if there is no such file. */
 bool move_take(struct copy *c, const struct wanted *w, uint64_t number);
-/* Links the largest such file of at least `least` bytes that is shorter than the wanted one, and leaves it unchanged. */
+/* Works like move_take(), but links the largest such file that has at least `least` bytes and is shorter than
+ * the wanted file. The file is not modified. */
 bool move_take_shorter(struct copy *c, const struct wanted *w, uint64_t number, uint64_t least,
                        struct reusable *ret_file);
-/* The file at that name is updated in place, so it is not available to others. */
+/* Prevents the file at this name from being reused for another name, because it is updated in place. */
 void move_keep(struct copy *c, const struct wanted *w);
-/* Notes a file that is held back (M14). Its new name may arrive in a later batch. */
+/* Remembers a held-back file (M14), whose new name may arrive in a later batch. */
 void move_note_held(struct copy *c, uint64_t number, const struct item *is);
-/* Must precede the placement of the files that were taken. 0 or a negative errno. */
+/* Flushes the journal. Must be called before the linked files are put into the tree. Returns 0 or a negative
+ * errno. */
 int move_sync(struct copy *c);
-/* Leaves each moved file with one name. `abandoned`: the batch that moved them will not be repeated. Within a transaction. */
+/* Separates old and new names that are still linked, so that each moved file has one name. `abandoned` means
+ * that the batch that moved the files will not be repeated. Must be called in a manifest transaction. */
 void move_settle(struct copy *c, bool abandoned);
-/* Ends a batch, complete or not. */
+/* Ends a batch, whether or not it is complete. */
 void move_end(struct copy *c);

@@ -1,3 +1,5 @@
+/* Moves entries into and out of a replica's tree, and decides whether a replaced file is discarded, held back
+ * or quarantined (M12 to M14). */
 #include "mirror/copy.h"
 
 #include "base/log.h"
@@ -19,9 +21,9 @@
 #include <time.h>
 #include <unistd.h>
 
-/* --- kept for good --- */
+/* --- Quarantine --- */
 
-/* Makes "a/b/c" below `at`, and returns a descriptor of it. */
+/* Creates the directories of `path` below `at`. Returns a descriptor of the last one, or -1. */
 static int make_path(int at, const char *path)
 {
         char name[ITEM_NAME];
@@ -79,10 +81,10 @@ void copy_keep_aside(struct copy *c, enum tree_part part, const char *file, cons
         name_aside(c);
         int error = move_aside(c, part, file, path);
 
-        /* it was removed, and a crash has taken back that this was written down */
+        /* The file was already removed, but a crash has undone the record of that removal. */
         if (error == -ENOENT && faccessat(c->tree->part[part], file, F_OK, AT_SYMLINK_NOFOLLOW) == -1)
                 return;
-        /* under its number then: no name is worth a content */
+        /* Fall back to the file's number as its name, because the content matters more than the name. */
         if (error)
                 error = move_aside(c, part, file, file);
         if (error)
@@ -93,7 +95,7 @@ void copy_keep_aside(struct copy *c, enum tree_part part, const char *file, cons
                 c->kept_aside++;
 }
 
-/* --- what becomes of the old --- */
+/* --- The fate of replaced files --- */
 
 static bool is_as_known(const struct row *r, const struct stat *before, const struct stat *after)
 {
@@ -101,24 +103,27 @@ static bool is_as_known(const struct row *r, const struct stat *before, const st
                 return false;
         if (S_ISLNK(after->st_mode))
                 return r->is.kind == ITEM_LINK;
-        /* moving has changed the ctime, and nothing else */
+        /* The rename has changed the ctime, so `after` is compared by its other attributes. */
         return copy_is_known(r, before) && before->st_size == after->st_size &&
                before->st_mode == after->st_mode && before->st_uid == after->st_uid &&
                before->st_gid == after->st_gid && item_time(&before->st_mtim) == item_time(&after->st_mtim);
 }
 
-/* A program of a former owner that goes on has its files open: what it writes later is to be found, too. */
+/* Returns true if a process has the file open for writing. On a former primary, an application may still be
+ * running, and its later writes must not be lost. */
 static bool is_written(int at, const char *file)
 {
         int fd = openat(at, file, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
-        bool written = fd == -1 ? errno != ELOOP : content_is_written(fd); /* unknown counts as written */
+        /* A file that cannot be opened counts as written. */
+        bool written = fd == -1 ? errno != ELOOP : content_is_written(fd);
 
         if (fd != -1)
                 close(fd);
         return written;
 }
 
-/* M9: the owner should have that content, or a later one of that name, and has not. What it has told itself it has had since. */
+/* Returns true if the primary is missing this content, or a later content of this name (M9). Content that the
+ * current primary has published itself is never missing. */
 static bool is_lacked(struct copy *c, const char *path, const struct row *old)
 {
         uint8_t name[MIRROR_HASH];
@@ -161,8 +166,9 @@ bool copy_leave(struct copy *c, const struct wanted *w, const char *path)
 static int remove_file(struct copy *c, int fd, const char *name, const char *path, const struct row *old,
                        uint64_t told);
 
-/* The directory `name` in `fd`, which was `path`: each file in it is judged as if it were removed by itself. False: there is
- * something that nobody has told. */
+/* Removes the directory `name` in `fd`, whose path in the tree was `path`. Each file in it is handled as if
+ * it were deleted on its own. Returns false if entries remain, such as those that no primary has
+ * published. */
 static bool remove_all(struct copy *c, int fd, const char *name, const char *path, uint64_t told)
 {
         int own = openat(fd, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
@@ -185,7 +191,9 @@ static bool remove_all(struct copy *c, int fd, const char *name, const char *pat
         return unlinkat(fd, name, AT_REMOVEDIR) == 0;
 }
 
-/* After chmod or chown, a primary without file events cannot tell a damaged content from a new one. */
+/* Returns true if the new content may be damage: the size and mtime are unchanged, but the mode or owner
+ * differs. After chmod or chown, a primary without file events cannot tell damaged content from new
+ * content. */
 static bool may_be_damage(const struct item *old, const struct item *new)
 {
         return new &&new->kind == ITEM_FILE && old->kind == ITEM_FILE && old->size == new->size &&
@@ -193,7 +201,8 @@ static bool may_be_damage(const struct item *old, const struct item *new)
                (old->mode != new->mode || old->uid != new->uid || old->gid != new->gid);
 }
 
-/* Lies in part[TREE_SWAP]/`file`, and was `path` (M13). */
+/* Discards, holds back or quarantines the old entry part[TREE_SWAP]/`file`, whose path in the tree was `path`
+ * (M13). `new` is the entry that replaced it, or NULL after a deletion. */
 static void put_away(struct copy *c, const char *file, uint64_t number, const char *path,
                      const struct row *old, const struct stat *before, const struct item *new, uint64_t told)
 {
@@ -227,7 +236,7 @@ static void put_away(struct copy *c, const char *file, uint64_t number, const ch
         case FATE_ASIDE: copy_keep_aside(c, TREE_SWAP, file, path); return;
         case FATE_HOLD: break;
         }
-        assert(old); /* else it was not known */
+        assert(old); /* Only a file with a manifest row can be held back. */
         struct held h = {.number = number, .until = told};
         text_copy(h.path, sizeof(h.path), path);
         memcpy(h.hash, old->is.hash, MIRROR_HASH);
@@ -238,7 +247,7 @@ static void put_away(struct copy *c, const char *file, uint64_t number, const ch
                 copy_keep_aside(c, TREE_SWAP, file, path);
 }
 
-/* --- in and out --- */
+/* --- Moving entries into and out of the tree --- */
 
 void copy_note(struct copy *c, const struct wanted *w, const struct placed *s)
 {
@@ -263,8 +272,9 @@ static struct placed see(const struct copy *c, int fd, const char *name)
         return (struct placed){.inode = st.st_ino, .ctime = item_time(&st.st_ctim)};
 }
 
-/* Whether there is something below that is this machine's own, and stays where it is: a mount, a socket, a database; or it is
- * one, which no look has seen yet. */
+/* Returns true if the directory contains something local to this node that must stay in place, such as a
+ * mount, a socket or a database. Also returns true if the directory is itself a database that no scan has
+ * seen yet. */
 static bool has_own(struct copy *c, const char *path)
 {
         int fd = tree_directory(c->tree, path);
@@ -277,8 +287,8 @@ static bool has_own(struct copy *c, const char *path)
         for (size_t i = 0; i < rows.count && fd >= 0 && !own; i++) {
                 const struct row *r = &rows.row[i];
                 if (r->is.kind == ITEM_LEFT && r->is.size == ITEM_LEFT_FILE)
-                        continue;            /* goes aside as any file */
-                if (r->is.kind == ITEM_LEFT) /* the owner's may be there and not here */
+                        continue;            /* A disk image is quarantined like any other file. */
+                if (r->is.kind == ITEM_LEFT) /* The entry may exist only on the primary. */
                         own = fstatat(fd, r->name, &st, AT_SYMLINK_NOFOLLOW) == 0;
                 else if (r->is.kind == ITEM_DIRECTORY)
                         own = tree_is_mount(c->tree, path, r->name) ||
@@ -296,13 +306,14 @@ int copy_name_file(int fd, int at, const char *name)
 
         if (linkat(fd, "", at, name, AT_EMPTY_PATH) == 0)
                 return 0;
-        if (errno != ENOENT) /* so it is where a container may not open files by their handles */
+        /* AT_EMPTY_PATH fails with ENOENT in a container that may not open files by handle. */
+        if (errno != ENOENT)
                 return -errno;
         text_format(own, sizeof(own), "/proc/self/fd/%d", fd);
         return linkat(AT_FDCWD, own, at, name, AT_SYMLINK_FOLLOW) == -1 ? -errno : 0;
 }
 
-/* Gives the new file a name that is free: 0 or a negative errno. */
+/* Gives the new file a name that must not exist yet. Returns 0 or a negative errno. */
 static int name_new(const struct copy *c, uint64_t number, int file, int at, const char *name)
 {
         char own[32];
@@ -315,7 +326,8 @@ static int name_new(const struct copy *c, uint64_t number, int file, int at, con
         return copy_name_file(file, at, name);
 }
 
-/* As put_away(), for what is still `name` in the directory `fd` and cannot be renamed into the work area (crossing.h). */
+/* Works like put_away() for an entry that is still `name` in the directory `fd` and cannot be renamed into
+ * the work area (crossing.h). */
 static int put_away_across(struct copy *c, int fd, const char *name, uint64_t number, const char *path,
                            const struct row *old, const struct stat *before, const struct item *new,
                            uint64_t told)
@@ -332,7 +344,8 @@ static int put_away_across(struct copy *c, int fd, const char *name, uint64_t nu
         int error = crossing_move(fd, name, at, copy_file(number, file));
         if (tree_stat(c->tree, at, file, &moved) == -1)
                 return error;
-        if (is_as_known(old, before, &original)) /* the copy takes the place of the original */
+        /* The copy stands in for the original in the comparison with the manifest. */
+        if (is_as_known(old, before, &original))
                 row.inode = as_known.st_ino = moved.st_ino;
         else
                 old = NULL;
@@ -346,7 +359,7 @@ struct staging {
         int fd;
         char name[COPY_FILE + 16];
         bool linked;
-        bool exchanged; /* `name` may be the application's file now */
+        bool exchanged; /* `name` may refer to the application's file */
 };
 
 static bool link_other_name(void *user, const char *dir, const struct row *r)
@@ -365,7 +378,8 @@ static bool link_other_name(void *user, const char *dir, const struct row *r)
         return !s->linked;
 }
 
-/* An old file that cannot be moved yet stays under the temporary name, where a scan finds it. */
+/* Exchanges the staged file with the old one. If the old file cannot be moved away yet, it stays under the
+ * temporary name, where a scan finds it. */
 static int exchange_across(struct staging *s, uint64_t number, uint64_t told)
 {
         const struct wanted *w = s->w;
@@ -392,7 +406,8 @@ static int exchange_across(struct staging *s, uint64_t number, uint64_t told)
         return error;
 }
 
-/* The new file cannot be renamed into the directory `fd`, so it is copied there under a temporary name first. */
+/* Places a new file that cannot be renamed into the directory `fd`, by first copying it there under a
+ * temporary name. */
 static int place_across(struct copy *c, int fd, const struct wanted *w, uint64_t number, int new,
                         uint64_t told)
 {
@@ -412,14 +427,15 @@ static int place_across(struct copy *c, int fd, const struct wanted *w, uint64_t
                 error = c->expected || errno == EEXIST ? exchange_across(&s, number, told) : -errno;
         bool unused = error && !s.exchanged;
         unlinkat(unused ? fd : at, unused ? s.name : file, kind);
-        if (!error && w->is.shared) { /* its other names in this round must find it */
+        /* Record the file at once, so that its other hard links in this round find it. */
+        if (!error && w->is.shared) {
                 struct placed placed = see(c, fd, w->name);
                 copy_note(c, w, &placed);
         }
         return error;
 }
 
-/* Something is at that name already. */
+/* Atomically exchanges the new entry with the one that already has its name (M12). */
 static int exchange(struct copy *c, int fd, const struct wanted *w, uint64_t number, int new,
                     const struct row *old, uint64_t told)
 {
@@ -434,7 +450,7 @@ static int exchange(struct copy *c, int fd, const struct wanted *w, uint64_t num
                 return -errno;
         if (S_ISDIR(before.st_mode) && has_own(c, path))
                 return -EBUSY;
-        /* from here on a crash keeps it, for it may be the old one */
+        /* Crash recovery quarantines everything in TREE_SWAP, because it may be the old file. */
         error = name_new(c, number, new, at, file);
         if (error)
                 return error;
@@ -448,7 +464,8 @@ static int exchange(struct copy *c, int fd, const struct wanted *w, uint64_t num
         return error;
 }
 
-/* A log that no scan has seen. The next scan merges it into the old database or records it, and the new file waits until then. */
+/* Returns -EBUSY if the database has a journal or WAL that no scan has seen. The next scan merges that log
+ * into the old database or records it, and the new file must wait until then. */
 static int await_scan_of_log(struct copy *c, int fd, const struct wanted *w, size_t suffix, const char *name)
 {
         struct row r;
@@ -465,7 +482,8 @@ static int await_scan_of_log(struct copy *c, int fd, const struct wanted *w, siz
         return -EBUSY;
 }
 
-/* An old SQLite journal or WAL would corrupt the new database, so it does not wait for the other deletions (M15). */
+/* Removes the SQLite sidecar files of the old database ahead of the other deletions (M15), because an old
+ * journal or WAL would corrupt the new database. */
 static int remove_sidecars(struct copy *c, int fd, const struct wanted *w, uint64_t told)
 {
         struct wanted sidecar = {.is.kind = ITEM_GONE};
@@ -523,7 +541,8 @@ static int take_out(struct copy *c, int fd, const char *name, const char *file)
         return errno == EXDEV ? crossing_move(fd, name, at, file) : -errno;
 }
 
-/* With what is in it and nobody told: that is kept aside, or where it is. */
+/* Removes a directory with its contents. Entries that no primary has published are quarantined. Returns
+ * -EBUSY if the directory contains local or excluded entries, which must stay in place. */
 static int remove_directory(struct copy *c, int fd, const struct wanted *w, const char *path, uint64_t told)
 {
         char file[COPY_FILE];
@@ -561,7 +580,8 @@ static int remove_file(struct copy *c, int fd, const char *name, const char *pat
         return 0;
 }
 
-/* Whether something in the directory `path` is no file of a mirror, told or not. What cannot be looked at may be. */
+/* Returns true if the directory `path` contains anything that a mirror cannot replicate, whether published or
+ * not. A directory that cannot be read counts as such. */
 static bool has_others(struct copy *c, const char *path)
 {
         char above[ITEM_PATH], below[ITEM_PATH];
@@ -584,7 +604,7 @@ static bool has_others(struct copy *c, const char *path)
         return others;
 }
 
-/* The directories in it that hold nothing, and itself. */
+/* Removes the empty directories below `name`, and then `name` itself if it is empty. */
 static bool remove_empty(int at, const char *name)
 {
         int fd = openat(at, name, O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC);
@@ -600,8 +620,9 @@ static bool remove_empty(int at, const char *name)
         return unlinkat(at, name, AT_REMOVEDIR) == 0;
 }
 
-/* The owner had left it alone, and it is gone there. Here a mount or a database of this machine's own stays, also one that is not
- * mounted now, but was when this machine was the owner itself; what had come before the owner left it alone does not. */
+/* Handles the deletion of a path that the primary did not replicate (ITEM_LEFT). A local mount or database
+ * stays. So does a mount point that was in use while this node was the primary. Files that were replicated
+ * before the primary began to skip the path are quarantined. */
 static int remove_left(struct copy *c, int fd, const struct wanted *w, const char *path,
                        const struct row *old)
 {

@@ -1,7 +1,9 @@
-/* Small files that come with their news: another thread makes them and sends them on their way to the disk, while more news are
- * heard, and while those that are there are put into the tree already. Whoever has to wait for one makes another one meanwhile.
+/* Creates the small files whose content arrives inline on a replica. A helper thread writes the files and
+ * starts their writeback, while the replica's thread receives further entries and puts finished files into
+ * the tree. If the replica's thread would have to wait for a file, it creates another one in the meantime.
  *
- * They have no name before they have their place: where a name in the work area would cost as much as the file. */
+ * The files are unnamed (O_TMPFILE) until they are put into the tree, because a name in the work area would
+ * cost as much as the file itself. */
 #include "mirror/copy.h"
 
 #include <errno.h>
@@ -9,8 +11,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#define OPEN 128 /* files that are made and not in the tree yet */
-#define MANY 8   /* that are worth a thread */
+#define OPEN 128 /* maximum number of files that are created but not yet in the tree */
+#define MANY 8   /* number of files that justifies a helper thread */
 
 static int make(const struct copy *c, const struct small_file *f)
 {
@@ -29,7 +31,7 @@ static int make(const struct copy *c, const struct small_file *f)
         return error;
 }
 
-/* With the lock, which others may have meanwhile. */
+/* Creates one file. The caller holds the lock, which is released during the I/O. */
 static void make_one(struct small_files *s, struct small_file *f)
 {
         f->begun = true;
@@ -43,7 +45,7 @@ static void make_one(struct small_files *s, struct small_file *f)
                 pthread_cond_broadcast(&s->news);
 }
 
-/* With the lock. False: there is none to be begun now. */
+/* Creates the next file. The caller holds the lock. Returns false if no file can be started now. */
 static bool make_next(struct small_files *s)
 {
         while (s->next < s->count && s->file[s->next].begun)
@@ -79,7 +81,8 @@ void small_add(struct small_files *s, const struct wanted *w)
 {
         struct small_file f = {.version = w->stamp.version};
 
-        /* names of one file are to be so here, too; and elsewhere one sync for all is cheaper */
+        /* Hard links are excluded, because their names must share one file. On a file system without ordered
+         * writes (order.h), one sync for all files is cheaper. */
         if (s->copy->tree->ordered && w->is.kind == ITEM_FILE && !w->is.shared && s->count < SMALL_MOST &&
             (s->count == 0 || s->file[s->count - 1].version < f.version))
                 f.bytes = copy_came(s->copy, w);
@@ -127,7 +130,8 @@ int small_take(struct small_files *s, struct small_file *f)
         if (s->helped)
                 pthread_cond_signal(&s->news);
         pthread_mutex_unlock(&s->lock);
-        int error = fd < 0 ? fd : copy_wait_for(s->copy, fd); /* M12 */
+        /* The data must be on disk before the file is visible (M12). */
+        int error = fd < 0 ? fd : copy_wait_for(s->copy, fd);
         if (error && fd >= 0)
                 close(fd);
         return error ? error : fd;

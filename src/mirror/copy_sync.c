@@ -1,9 +1,13 @@
-/* What is on the disk for certain: before it shows (M12), and before it is claimed (M17).
+/* Ensures that a replica's data is on disk before a file becomes visible (M12) and before a position is
+ * reported (M17).
  *
- * Where the file system keeps the order (order.h), new files only wait for their data, and not for a journal in which others
- * write, too. Elsewhere the sync of a batch's new files serves for all that the batches before have put into the tree.
- * When nothing more comes, or it has lasted, the position gets a sync of its own, in a thread: where others write much it may
- * take seconds, and new files do not wait for it. */
+ * If the file system orders its writes (order.h), a new file waits only for its own data, and not for the
+ * journal that other writers share. On other file systems, the sync for a batch's new files also covers
+ * everything that earlier batches have put into the tree.
+ *
+ * When no more changes arrive, or the position has waited for OWES_MOST, a separate sync advances the
+ * position. That sync runs in a background thread, because it can take seconds on a busy file system and new
+ * files must not wait for it. */
 #include "mirror/copy.h"
 
 #include <assert.h>
@@ -11,9 +15,10 @@
 #include <fcntl.h>
 #include <unistd.h>
 
+/* how long the position may wait for the sync of a later batch */
 #define OWES_MOST span_ms(500)
-#define SLOW      span_ms(60) /* of a sync for all: others write much there, */
-#define SYNC_EACH span_ms(2)  /* and so long it may take for each file */
+#define SLOW      span_ms(60) /* a file system sync that takes longer indicates other heavy writers */
+#define SYNC_EACH span_ms(2)  /* estimated time to sync a single file */
 
 static void claim(struct copy *c, const struct reach *r)
 {
@@ -44,7 +49,8 @@ int copy_wait_for(const struct copy *c, int fd)
         return (c->tree->ordered ? sync_file_range(fd, 0, 0, data) : fsync(fd)) == -1 ? -errno : 0;
 }
 
-/* All are on their way to the disk before the first is waited for. */
+/* Syncs the new files individually. Writeback starts for all files before the function waits for any of
+ * them. */
 static int sync_each(const struct copy *c, const uint64_t *number, size_t count)
 {
         int fd[COPY_EACH], error = 0;
@@ -57,7 +63,7 @@ static int sync_each(const struct copy *c, const uint64_t *number, size_t count)
                                O_RDONLY | O_NOFOLLOW | O_CLOEXEC);
                 if (fd[n] != -1)
                         (void)sync_file_range(fd[n++], 0, 0, SYNC_FILE_RANGE_WRITE);
-                else if (errno != ELOOP) /* links are where their directory is */
+                else if (errno != ELOOP) /* A symbolic link is synced with its directory. */
                         error = -errno;
         }
         while (n > 0) {
@@ -83,7 +89,7 @@ int copy_sync_new(struct copy *c, const uint64_t *number, size_t count)
         return error;
 }
 
-/* --- for the position --- */
+/* --- Syncing to advance the position --- */
 
 static void *sync_apart(void *user)
 {

@@ -1,5 +1,8 @@
-/* The appended data is received and verified before the file is touched. While it is written, the work area has a hard link to the
- * file, whose name says how to undo the append. The link is on disk before the data, and is removed after the data is on disk. */
+/* Appends to files and changes their attributes in place on a replica (M25).
+ *
+ * The appended data is received and verified before the file is touched. During the write, the work area
+ * holds an undo record: a hard link to the file, whose name says how to undo the append. The link reaches the
+ * disk before the data, and is removed after the data is on disk. */
 #include "mirror/copy_update.h"
 
 #include "base/text.h"
@@ -14,8 +17,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-#define SPOOL_MOST (1 << 20) /* bytes of one append that are kept in memory, */
-#define SPOOLS     128       /* and the number of such appends */
+#define SPOOL_MOST (1 << 20) /* maximum size of an append that is buffered in memory */
+#define SPOOLS     128       /* maximum number of appends that are buffered at once */
 #define RECORD     "append"
 #define NAME       128
 
@@ -40,7 +43,8 @@ static int open_at(int at, const char *name, int flags)
         return fd == -1 ? -errno : fd;
 }
 
-/* Opens the file that is to be updated, unless someone else has changed it since the last step. */
+/* Opens the file to be updated. Returns -ESTALE if another process has changed the file since the last
+ * step. */
 static int open_file(const struct copy *c, const struct wanted *w, uint64_t number, const struct update *u,
                      int flags)
 {
@@ -67,9 +71,10 @@ static void observe(const struct copy *c, int fd, struct update *u)
         u->file.ctime = tree_stat(c->tree, fd, "", &st) == 0 ? item_time(&st.st_ctim) : 0;
 }
 
-/* --- planning --- */
+/* --- Planning --- */
 
-/* A change in place shows under all names of the file, so these must be the names that the file has on the primary. */
+/* Returns true if the file may be changed in place. Such a change affects all hard links, so the file must
+ * have no link that the primary does not have. */
 static bool may_change(struct copy *c, const struct wanted *w, int fd)
 {
         struct statx flags;
@@ -88,7 +93,8 @@ static enum update_plan plan_own(struct copy *c, const struct wanted *w, const s
         bool same = item_same_content(&r->is, &w->is);
         struct stat st;
 
-        /* if the rest is much larger, the whole file costs little more */
+        /* If the appended part is much larger than the old file, transferring the whole file costs little
+         * more. */
         if (!same && (r->is.size < UPDATE_LEAST || r->is.size >= w->is.size || r->is.size < w->is.size / 4))
                 return UPDATE_NONE;
         int fd = copy_open_known(c, w->dir, r);
@@ -106,7 +112,8 @@ static enum update_plan plan_own(struct copy *c, const struct wanted *w, const s
         return same ? UPDATE_ATTRIBUTES : UPDATE_TAIL;
 }
 
-/* A log that is rotated while it is written arrives under its new name with a few more lines. */
+/* Looks for a renamed file to append to. A log that is rotated while it is being written arrives under its
+ * new name with a few more lines. */
 static bool plan_moved(struct copy *c, const struct wanted *w, uint64_t number, struct update *u)
 {
         uint64_t least = w->is.size - w->is.size / 8;
@@ -154,7 +161,7 @@ enum update_plan update_plan(struct copy *c, const struct wanted *w, uint64_t nu
         return plan;
 }
 
-/* --- the appended data --- */
+/* --- Receiving the appended data --- */
 
 static int create_spool(struct copy *c, const struct wanted *w, uint64_t number, struct update *u)
 {
@@ -181,7 +188,8 @@ static void drop_spool(struct copy *c, uint64_t number, struct update *u)
         c->spools--;
 }
 
-/* M12. The beginning of the file is read only if the state of its hash is not cached. */
+/* Returns true if the old content followed by the appended data has the published hash (M12). The old content
+ * is read only if its hash state is not cached. */
 static bool is_continuation(struct copy *c, const struct wanted *w, const struct update *u, int fd, int spool)
 {
         uint8_t hash[MIRROR_HASH];
@@ -200,7 +208,7 @@ static bool is_continuation(struct copy *c, const struct wanted *w, const struct
         return true;
 }
 
-/* Holes stay holes. */
+/* Writes the appended data to `fd`, preserving holes. */
 static int write_tail(const struct copy *c, const struct wanted *w, uint64_t number, const struct update *u,
                       int fd)
 {
@@ -227,7 +235,8 @@ static int write_tail(const struct copy *c, const struct wanted *w, uint64_t num
         return error;
 }
 
-/* False: the file cannot be extended in place. For example, a running program cannot be opened for writing. */
+/* Creates the undo record. Returns false if the file cannot be extended in place; for example, a running
+ * program cannot be opened for writing. */
 static bool begin_append(struct copy *c, const struct wanted *w, uint64_t number, struct update *u)
 {
         int work = c->tree->part[TREE_NEW], fd = open_file(c, w, number, u, O_WRONLY);
@@ -245,7 +254,8 @@ static bool begin_append(struct copy *c, const struct wanted *w, uint64_t number
         return begun;
 }
 
-/* The new file is a reflink of the old one if the file system supports that, and otherwise a copy. */
+/* Creates a new file from the old file and the appended data. The old part is a reflink if the file system
+ * supports that, and otherwise a copy. */
 static int extend_copy(struct copy *c, const struct wanted *w, uint64_t number, const struct update *u,
                        int from)
 {
@@ -287,9 +297,10 @@ int update_receive(struct copy *c, const struct wanted *w, uint64_t number, stru
         return error;
 }
 
-/* --- changing the file --- */
+/* --- Changing the file --- */
 
-/* The owner and the mode cannot be changed in one step. In between, the file must not be accessible to more users. */
+/* Sets the attributes of a visible file. The owner and the mode cannot be changed atomically, so the mode is
+ * first restricted. Otherwise more users could access the file in between. */
 static int set_attributes(int fd, const struct item *is)
 {
         struct stat st;
@@ -334,12 +345,14 @@ bool update_has_extended(const struct copy *c, const uint8_t hash[static MIRROR_
         return memcmp(extended_slot(c, hash), hash, MIRROR_HASH) == 0;
 }
 
-/* If the append can neither be completed nor taken back, its record stays for update_recover(). */
+/* Completes or undoes an append. If neither succeeds, the undo record stays for update_recover(). */
 static int end_append(struct copy *c, const struct wanted *w, uint64_t number, struct update *u, int error)
 {
         char name[NAME];
         int work = c->tree->part[TREE_NEW], fd = open_at(work, record_name(w, number, u, name), O_WRONLY);
-        bool ours = u->file.ctime != 0; /* else someone else has changed the file, and this update has not */
+        /* A ctime of 0 means that another process has changed the file, and this update has not touched
+         * it. */
+        bool ours = u->file.ctime != 0;
 
         drop_spool(c, number, u);
         if (fd < 0 && !ours)
@@ -388,7 +401,7 @@ void update_recover(const struct copy *c, const char *name)
         int fd = *at == ' ' ? open_at(c->tree->part[TREE_NEW], name, O_WRONLY) : -1;
         if (fd < 0)
                 return;
-        /* any other size is not the result of the append */
+        /* Any other size cannot be the result of this append. */
         if (fstat(fd, &st) == 0 && from > 0 && st.st_size > from && st.st_size <= to)
                 (void)undo(fd, (uint64_t)from, mtime);
         close(fd);

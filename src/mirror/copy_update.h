@@ -1,17 +1,19 @@
-/* copy_update.h - appends to a file of the replica, or changes its attributes, without copying its content (M25). */
+/* Appends to a file on a replica, or changes its attributes, without copying the file's content (M25). */
 #pragma once
 
 #include "mirror/copy.h"
 
-#define UPDATE_LEAST 32768 /* bytes; a smaller file is replaced, which costs no more than an append */
+/* minimum size in bytes; replacing a smaller file costs no more than appending to it */
+#define UPDATE_LEAST 32768
 
 struct update {
-        uint64_t from;             /* the size of the content that is here, */
-        uint8_t hash[MIRROR_HASH]; /* and its hash */
+        uint64_t from;             /* size of the local content */
+        uint8_t hash[MIRROR_HASH]; /* hash of the local content */
         bool moved;                /* the file had another name, and is linked as part[TREE_NEW]/number */
-        int spool;          /* the appended data, at its offset; -1: in the work area, or there is none */
-        int64_t mtime;      /* of the file before the update */
-        struct placed file; /* as this update last left it */
+        /* memfd with the appended data at its file offset; -1 if there is none or it is in the work area */
+        int spool;
+        int64_t mtime;      /* the file's mtime before the update */
+        struct placed file; /* the file's inode and ctime after the last step of this update */
 };
 
 enum update_plan {
@@ -21,19 +23,24 @@ enum update_plan {
         UPDATE_TAIL        /* the bytes from `from` on must be requested for update_receive() */
 };
 
+/* Decides whether an existing file can be reused for the wanted entry, and prepares `*ret_update`. */
 enum update_plan update_plan(struct copy *c, const struct wanted *w, uint64_t number,
                              struct update *ret_update);
 
 #define UPDATE_IN_PLACE 1
-/* Reads the primary's next answer. UPDATE_IN_PLACE: ready for update_apply(). 0: the file is complete as part[TREE_NEW]/number.
- * -ENOENT: the file has not only grown. Other errors as copy_receive(). */
+/* Reads the appended data from the primary's next reply. Returns UPDATE_IN_PLACE if update_apply() must
+ * follow, or 0 if the file is complete as part[TREE_NEW]/number. Returns -ENOENT if the file changed in other
+ * ways than by appending. Other errors are as for copy_receive(). */
 int update_receive(struct copy *c, const struct wanted *w, uint64_t number, struct update *u);
 /* Changes the file in the tree. Whatever the result, update_finish() must follow. */
 int update_apply(struct copy *c, const struct wanted *w, uint64_t number, struct update *u);
-/* Waits for the disk and records the file in the manifest. With an `error`, takes back what was appended. */
+/* Waits for the data to reach the disk, and records the file in the manifest. If `error` is set, undoes the
+ * append instead. */
 int update_finish(struct copy *c, const struct wanted *w, uint64_t number, struct update *u, int error);
 
-/* Takes back an append that a crash has interrupted, if `name` in part[TREE_NEW] is the record of one. */
+/* Undoes an append that a crash has interrupted, if `name` in part[TREE_NEW] is the undo record of an
+ * append. */
 void update_recover(const struct copy *c, const char *name);
-/* Whether that content was recently extended here, and is therefore the beginning of a file. */
+/* Returns true if this replica has recently appended to that content, which therefore still exists as the
+ * beginning of a file. */
 bool update_has_extended(const struct copy *c, const uint8_t hash[static MIRROR_HASH]);

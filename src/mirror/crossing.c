@@ -1,3 +1,4 @@
+/* Copies and moves entries between the tree and the work area when rename(2) cannot do so. */
 #include "mirror/crossing.h"
 
 #include "base/text.h"
@@ -138,7 +139,7 @@ static int transfer(int from_dir, const char *from, int to_dir, const char *to, 
         }
         if (error || !move)
                 return error;
-        /* the new name must be on disk before the old one goes */
+        /* The new name must be on disk before the old name is removed. */
         if (fsync(to_dir) == -1 || unlinkat(from_dir, from, S_ISDIR(st.st_mode) ? AT_REMOVEDIR : 0) == -1)
                 return -errno;
         return 0;

@@ -1,3 +1,4 @@
+/* Keeps the process-wide list of damaged files, classifies the damage, and reports it to operators. */
 #include "mirror/damage.h"
 
 #include "base/log.h"
@@ -18,12 +19,13 @@
 #include <sys/stat.h>
 #include <sys/vfs.h>
 
-#define PATH_SHOWN 80 /* bytes at the end of a path that the cause of a problem has room for */
+#define PATH_SHOWN 80 /* trailing bytes of a path that fit into a problem's message */
 #define FIXED      offsetof(struct damage, path)
 
 static const char *const kind_names[DAMAGE_KINDS] = {"damaged", "unreadable", "unrecorded", "ambiguous"};
 
-/* Sorted by inode. An entry is a `struct damage` that ends with the terminator of its path. */
+/* The list, sorted by inode. Each entry is a `struct damage` that is truncated after the null byte of its
+ * path. */
 static struct {
         pthread_mutex_t lock;
         _Atomic size_t count;
@@ -34,7 +36,7 @@ static struct {
         } entry[DAMAGE_MAX];
 } list = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
-/* --- the list --- */
+/* --- The list --- */
 
 static size_t lower_bound(uint64_t inode)
 {
@@ -163,9 +165,10 @@ uint64_t damage_generation(void)
         return list.generation;
 }
 
-/* --- causes --- */
+/* --- Causes of a mismatch --- */
 
-/* The mount option leaves no visible flag on a file, and a subvolume cannot be matched to its mount by its device number. */
+/* Returns true if any btrfs file system is mounted with nodatasum. All mounts are checked, because the option
+ * leaves no visible flag on a file, and a subvolume cannot be matched to its mount by its device number. */
 static bool any_btrfs_lacks_checksums(void)
 {
         struct mount_table t;
@@ -180,9 +183,10 @@ static bool any_btrfs_lacks_checksums(void)
         return lacks;
 }
 
-/* btrfs fails a read of damaged data, so a readable content is the one that was written. ext4 and XFS update the timestamps for every
- * write, so a different content is damage. Other file systems, such as tmpfs, may miss a write through a memory mapping. With
- * 128-byte inodes, ext4 stores whole seconds, and misses a second write within the same second. */
+/* btrfs fails a read of damaged data, so content that can be read is the content that was written. ext4 and
+ * XFS update the timestamps for every write, so different content is damage. Other file systems, such as
+ * tmpfs, may miss a write through a memory mapping. With 128-byte inodes, ext4 stores whole seconds, and
+ * misses a second write within the same second. */
 enum damage_kind damage_classify(int fd)
 {
         struct statfs fs;
@@ -217,7 +221,7 @@ void damage_describe(const struct damage *d, char *text, size_t size)
                     d->failure);
 }
 
-/* --- reports --- */
+/* --- Reports --- */
 
 struct summary {
         const char *code;
@@ -263,7 +267,7 @@ void damage_report(void)
         raise_problem(&different);
 }
 
-/* --- the stored form --- */
+/* --- The stored form --- */
 
 json_t *damage_to_json(void)
 {

@@ -1,14 +1,15 @@
-/* damage.h - the files of this node whose content does not match the checksum in the manifest.
+/* Lists the files on this node whose content does not match the checksum in the manifest (M27).
  *
- * There is one list per process, and any thread may use it. A file is identified by its inode, so an entry covers all hard links and
- * survives a rename. The manifest keeps the recorded checksum of such a file, so the content on the disk is never published. */
+ * There is one list per process, and any thread may use it. A file is identified by its inode, so an entry
+ * covers all hard links and survives a rename. The manifest keeps the recorded checksum of such a file, so
+ * the content on the disk is never published. */
 #pragma once
 
 #include "mirror/item.h"
 
 #include <jansson.h>
 
-#define DAMAGE_MAX    20000 /* entries */
+#define DAMAGE_MAX    20000 /* maximum number of entries */
 #define DAMAGE_REASON 200
 
 enum damage_kind {
@@ -21,36 +22,38 @@ enum damage_kind {
 
 struct damage {
         uint64_t inode;
-        int64_t ctime, mtime; /* of the file when it was read */
+        int64_t ctime, mtime; /* the file's timestamps when it was read */
         uint64_t size;
         uint8_t recorded[MIRROR_HASH], found[MIRROR_HASH];
         enum damage_kind kind;
-        bool automatic;              /* it is repaired without 'haven mirror verify --repair' */
-        char failure[DAMAGE_REASON]; /* why the last repair has failed; may be "" */
-        char path[ITEM_PATH];        /* one of its names; must be the last member */
+        bool automatic;              /* repair without waiting for 'haven mirror verify --repair' */
+        char failure[DAMAGE_REASON]; /* why the last repair failed; may be "" */
+        char path[ITEM_PATH];        /* one of the file's names; must be the last member */
 };
 
-/* Adds or replaces the entry of that inode. False: the list is full. */
+/* Adds or replaces the entry for the inode. Returns false if the list is full or memory is exhausted. */
 bool damage_put(const struct damage *d);
 bool damage_get(uint64_t inode, struct damage *ret);
-/* The entry with the lowest inode above `after`. */
+/* Gets the entry with the lowest inode number above `after`. Returns false if there is none. */
 bool damage_next(uint64_t after, struct damage *ret);
 void damage_remove(uint64_t inode);
-/* Logs and removes all entries, because the hash of their checksums is lost. `tree` is the mirrored directory. */
+/* Logs and removes all entries. Called when the hash seed of their checksums has been lost. `tree` is the
+ * mirrored directory. */
 void damage_abandon(const char *tree);
 void damage_set_failure(uint64_t inode, const char *why);
 size_t damage_count(void);
-/* Changes whenever the list does. */
+/* Returns a counter that changes whenever the list changes. */
 uint64_t damage_generation(void);
 
-/* The file is open, and its content differs from the recorded one although its timestamps do not. */
+/* Determines the kind of damage for an open file whose content differs from the recorded one although its
+ * timestamps match. */
 enum damage_kind damage_classify(int fd);
 const char *damage_kind_name(enum damage_kind kind);
-/* A phrase that follows the file's name. */
+/* Formats a description that is meant to follow the file's name in a message. */
 void damage_describe(const struct damage *d, char *text, size_t size);
-/* Updates `haven health` and `haven mirror list`. */
+/* Updates the problems in `haven health` and the entries in `haven mirror list`. */
 void damage_report(void);
 
-/* The stored form of the list. Entries that are not valid are ignored. */
+/* Convert the list to and from its stored form. damage_from_json() ignores invalid entries. */
 json_t *damage_to_json(void);
 void damage_from_json(const json_t *json);

@@ -1,3 +1,5 @@
+/* Handles the requests `deleted` and `fetch-deleted`, which list and send the deleted files in this node's
+ * trash. */
 #include "mirror/deleted.h"
 
 #include "base/text.h"
@@ -21,7 +23,8 @@ static int is_held_file(const struct dirent *e)
         return e->d_name[0] != '.';
 }
 
-/* A file that was deleted a moment ago is still held back (M14), and reaches the trash soon. */
+/* Waits briefly until no files are held back. A file that was deleted a moment ago is still held back (M14),
+ * and reaches the trash soon. */
 static void await_held_files(const struct tree *tree)
 {
         for (int64_t until = mirror_now_ms() + SETTLE_MS; mirror_now_ms() < until; usleep(POLL_US)) {
@@ -36,7 +39,7 @@ static void await_held_files(const struct tree *tree)
         }
 }
 
-/* -1: the request has failed, or this node keeps nothing. */
+/* Opens the trash directory. Returns -1 if the request has failed or this node has no trash. */
 static int open_trash(struct mirror_request *r, bool settle)
 {
         struct tree tree;

@@ -1,21 +1,26 @@
-/* deleted.h - the operations on the deleted files that the nodes keep (trash.h). */
+/* The request handlers (request.h) that list, fetch and restore the deleted files that the nodes keep
+ * (trash.h). */
 #pragma once
 
 #include "mirror/request.h"
 
-/* The messages of `fetch-deleted`. Each entry is an ITEM, any number of BYTES and a DONE, or only a DONE if it cannot be opened.
- * With the setting owners = name, SAY_OWNER messages for its IDs precede each ITEM (kept_owners.h). */
+/* The message types in the reply to `fetch-deleted`. Each entry is sent as one ITEM, any number of BYTES and
+ * one DONE, or as only a DONE if it cannot be opened. With the setting owners = name, SAY_OWNER messages for
+ * the entry's IDs precede each ITEM (kept_owners.h). */
 enum deleted_tag {
-        DELETED_ITEM = 2, /* item_put() */
+        DELETED_ITEM = 2, /* an item as encoded by item_put() */
         DELETED_BYTES,    /* the offset as u64, then the content */
         DELETED_DONE      /* 0 or an errno, as u32 */
 };
 
-/* `deleted`: one row for each entry that this node keeps below the path. "since_ms" limits the age. With "restore", the deleted
- * directories above the path are included, and each row has the members "id", "mtime" and "inode". With "parents", directories that
- * only held deleted entries are included too, and have the member "parent". */
+/* Handles `deleted`: replies with one row for each entry that this node keeps below the path. "since_ms"
+ * limits the age. With "restore", the deleted directories above the path are included, and each row has the
+ * members "id", "mtime" and "inode". With "parents", directories that only held deleted entries are included
+ * too, and have the member "parent". */
 void deleted_serve_list(struct mirror_request *r);
-/* `fetch-deleted`: sends the entries whose "id" is in the objects of the array "entries" to another node. */
+/* Handles `fetch-deleted`: sends kept entries to another node. Each object in the array "entries" selects one
+ * entry by its "id". */
 void deleted_serve_fetch(struct mirror_request *r);
-/* restore.c. `restore`, on the primary: brings back what the "nodes" (each a "name" and an "address") keep below the path. */
+/* Handles `restore` on the primary (restore.c): restores the entries that the "nodes" keep below the path.
+ * Each node is given by "name" and "address". */
 void deleted_serve_restore(struct mirror_request *r);

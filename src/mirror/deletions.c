@@ -1,3 +1,5 @@
+/* Distinguishes deletions from renames on a replica, moves deleted files to the trash, and detects mass
+ * deletions (M30). */
 #include "mirror/deletions.h"
 
 #include "base/log.h"
@@ -15,11 +17,11 @@
 
 #define PROBLEM        "mirror-mass-deletion"
 #define PROBLEM_MS     3600000
-#define RENAME_MS      2000  /* for which an arrival is remembered at least, */
-#define RENAME_HELD_MS 60000 /* and if files are held back meanwhile */
-#define COUNT_EVERY_MS 1000  /* the files of the directory are counted at most so often, */
-#define COUNT_SHARE    100   /* and in at most 1/100 of the time */
-#define TWINS_MAX      100   /* files with one content that are examined; with more, a rename is assumed */
+#define RENAME_MS      2000  /* minimum time for which an arrival is remembered */
+#define RENAME_HELD_MS 60000 /* the minimum time while files are held back */
+#define COUNT_EVERY_MS 1000  /* minimum interval between counts of the tree's files */
+#define COUNT_SHARE    100   /* counting may use at most 1/100 of the time */
+#define TWINS_MAX      100 /* maximum number of identical files to examine; with more, a rename is assumed */
 #define LARGE          (COPY_LARGE / 2)
 
 struct deletions {
@@ -27,9 +29,9 @@ struct deletions {
         int64_t keep_ms;
         struct arrivals arrivals;
         int64_t aged_ms, count_ms, warn_ms;
-        uint64_t deleted, arrived; /* files since the last count */
+        uint64_t deleted, arrived; /* numbers of files since the last count */
         uint64_t dropped;          /* deleted files that could not be kept, since the last warning */
-        pthread_mutex_t lock;      /* of `mass` */
+        pthread_mutex_t lock;      /* protects `mass` */
         struct mass_deletion mass;
 };
 
@@ -45,7 +47,7 @@ struct deletions *deletions_new(struct trash *trash, int64_t keep_ms)
         return d;
 }
 
-/* A rename preserves the content and the modification time. */
+/* Returns a key for the content and the mtime, both of which a rename preserves. */
 static uint64_t key_of(const struct item *is)
 {
         uint64_t seed = (uint64_t)is->mtime * ITEM_KINDS + is->kind;
@@ -55,7 +57,8 @@ static uint64_t key_of(const struct item *is)
         return XXH3_64bits_withSeed(is->hash, is->kind == ITEM_FILE ? MIRROR_HASH : 0, seed);
 }
 
-/* A large file that was renamed and then extended keeps its inode on the replica. */
+/* Returns a key for the inode. A large file that was renamed and then extended keeps its inode on the
+ * replica. */
 static uint64_t key_of_inode(uint64_t inode)
 {
         return XXH3_64bits(&inode, sizeof(inode));
@@ -66,10 +69,10 @@ void deletions_note_arrival(struct copy *c, const struct wanted *w, uint64_t ino
         struct deletions *d = c->deletions;
         char path[ITEM_PATH];
 
-        if (!d || c->mine.count == 0) /* the initial synchronization has no renames */
+        if (!d || c->mine.count == 0) /* The initial synchronization contains no renames. */
                 return;
         d->arrived++;
-        /* the manifest finds a file by its hash, but a directory or link only by its path */
+        /* The manifest can find a file by its hash, but a directory or symbolic link only by its path. */
         arrivals_add(&d->arrivals, key_of(&w->is),
                      w->is.kind != ITEM_FILE && item_path(w->dir, w->name, path) ? path : NULL);
         if (w->is.size >= LARGE)
@@ -95,7 +98,7 @@ static bool check_twin(void *user, const char *dir, const struct row *r)
         return !s->found;
 }
 
-/* Whether the same entry has recently arrived under another name, and is still there. */
+/* Returns true if the same entry has recently arrived under another name and still exists there. */
 static bool was_renamed(struct copy *c, const char *path, const struct item *is)
 {
         struct twin_search s = {.copy = c, .path = path, .key = key_of(is)};

@@ -1,8 +1,9 @@
-/* deletions.h - what a replica does with the files that the primary has deleted (M30).
+/* Handles the files on a replica that the primary has deleted (M30).
  *
- * A name that disappears is a deletion unless the same file has just arrived under another name. Deleted files go to the trash, and a
- * mass deletion is reported as a problem. Except for deletions_expire(), these functions belong to the replica's thread. They do nothing
- * more than remove the file if `c->deletions` is NULL. */
+ * A name that disappears is a deletion unless the same file has just arrived under another name. Deleted
+ * files go to the trash, and a mass deletion is reported as a problem. Only the replica's thread may call
+ * these functions, except for deletions_expire(). If `c->deletions` is NULL, the functions just remove the
+ * file. */
 #pragma once
 
 #include "mirror/copy.h"
@@ -10,18 +11,21 @@
 
 struct deletions;
 
-/* `keep_ms`: the setting keep-deleted. NULL: no memory. */
+/* Creates the state. `keep_ms` is the setting keep-deleted. Returns NULL if out of memory. */
 struct deletions *deletions_new(struct trash *trash, int64_t keep_ms);
-/* Ends the problem of a mass deletion when its time is up. */
+/* Clears the problem mirror-mass-deletion when it has expired. */
 void deletions_expire(struct deletions *d);
 
-/* The entry has been put into the tree as `inode`. */
+/* Records that the entry has been put into the tree as `inode`. */
 void deletions_note_arrival(struct copy *c, const struct wanted *w, uint64_t inode);
-/* Disposes of `file` in `at`, which was the empty file or symbolic link `path`. */
+/* Removes `file` in the directory `at`, and keeps it in the trash unless it was renamed. The file is an empty
+ * file or a symbolic link, and its path in the tree was `path`. */
 void deletions_dispose(struct copy *c, int at, const char *file, const char *path, const struct item *is);
-/* Disposes of a file that was held back because it was deleted or replaced (M14). */
+/* Removes a held-back file (M14), and keeps it in the trash if it was deleted rather than replaced or
+ * renamed. */
 void deletions_release(struct copy *c, const struct held *h);
-/* The directory has been removed. */
+/* Records the attributes of a removed directory in the trash, unless the directory was renamed. */
 void deletions_note_directory(struct copy *c, const char *path, const struct item *is);
-/* To be called after each answer of the primary, outside of a transaction. */
+/* Expires old arrivals and checks for a mass deletion. To be called after each reply from the primary,
+ * outside of a transaction. */
 void deletions_review(struct copy *c);

@@ -1,3 +1,5 @@
+/* Listens on the TCP port that all mirrors of a node share, and passes connections between the haven-mirror
+ * processes over abstract Unix sockets. */
 #include "mirror/door.h"
 
 #include "base/log.h"
@@ -15,27 +17,28 @@
 #include <unistd.h>
 
 #define SOCKET_NAME "haven-mirror/%u/%08x"
-#define TRY_AGAIN   500000 /* us */
-#define AT_ONCE     128    /* connections that say nothing yet, or are answered */
+#define TRY_AGAIN   500000 /* retry interval in microseconds */
+#define AT_ONCE     128    /* maximum number of connections, including those that have sent nothing yet */
 
 struct door {
         struct ip ip;
         uint16_t port;
         uint32_t id;
-        int inside;   /* connections that others have accepted for us */
-        bool listens; /* `inside` has its name */
+        int inside;   /* Unix socket on which other processes pass connections to this one */
+        bool listens; /* `inside` is bound and listening */
         door_fn *on_connection;
         void *user;
         _Atomic int open;
 };
 
+/* An accepted connection. */
 struct guest {
         struct door *door;
         int fd;
-        bool handed; /* it is for us for certain */
+        bool handed; /* passed on by another process, so known to be for this mirror */
 };
 
-/* --- from one process to the other --- */
+/* --- Passing connections between processes --- */
 
 static socklen_t name_of(const struct door *d, uint32_t id, struct sockaddr_un *ret_name)
 {
@@ -71,8 +74,9 @@ static void hand_over(const struct door *d, uint32_t id, int fd)
         c->cmsg_type = SCM_RIGHTS;
         c->cmsg_len = CMSG_LEN(sizeof(int));
         memcpy(CMSG_DATA(c), &fd, sizeof(int));
-        /* what nobody has is read, too: else its end is another one than that of a greeting with a wrong key, and tells who
-         * asks whether there is such a mirror */
+        /* If no process takes the connection, consume its greeting before closing it. Otherwise the
+         * connection would end differently than after a greeting with a wrong key, which would reveal to the
+         * peer whether the mirror exists. */
         if (to == -1 || setsockopt(to, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit)) == -1 ||
             connect(to, (struct sockaddr *)&name, size) == -1 || !is_ours(to) ||
             sendmsg(to, &m, MSG_NOSIGNAL) == -1)
@@ -100,7 +104,7 @@ static int take_over(int from)
         return fd;
 }
 
-/* --- guests --- */
+/* --- Accepting connections --- */
 
 static void *attend(void *user)
 {
@@ -148,7 +152,7 @@ static void admit(struct door *d, int fd, bool handed)
                 close(fd);
 }
 
-/* 0 or a negative errno. */
+/* Binds the Unix socket and listens on it. Returns 0 or a negative errno. */
 static int listen_inside(struct door *d)
 {
         struct sockaddr_un name;
@@ -158,7 +162,8 @@ static int listen_inside(struct door *d)
         return d->listens ? 0 : -errno;
 }
 
-/* Any user can bind an abstract socket, so a name that is in use does not prove that another haven-mirror is running. */
+/* Returns true if another haven-mirror may be running for the same mirror. Any user can bind an abstract
+ * socket, so a name that is in use is no proof. */
 static bool has_twin(const struct door *d)
 {
         struct sockaddr_un name;
@@ -167,7 +172,7 @@ static bool has_twin(const struct door *d)
 
         if (fd == -1)
                 return true;
-        /* A hung haven-mirror has a full backlog, which hides its owner. */
+        /* A hung haven-mirror has a full listen backlog, so its user ID cannot be checked. */
         bool twin = connect(fd, (struct sockaddr *)&name, size) == 0 ? is_ours(fd) : errno != ECONNREFUSED;
         close(fd);
         return twin;
@@ -195,7 +200,8 @@ static void *attend_inside(void *user)
         return NULL;
 }
 
-/* -1: another mirror of this node has the port, or the address is not here yet. */
+/* Returns a listening TCP socket, or -1. Failure is normal if another mirror of this node has the port, or
+ * the address is not configured yet. */
 static int listen_outside(const struct door *d)
 {
         struct sockaddr_storage address;

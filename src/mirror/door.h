@@ -1,14 +1,16 @@
-/* door.h - one port for all mirrors of a node, though each has a process of its own: whichever of them has the
- * port looks whom a connection means, and hands it over. */
+/* Accepts the TCP connections of haven-mirror. All mirrors of a node share one port, although each mirror has
+ * its own process. The process that has bound the port reads the mirror ID from each connection, and passes
+ * the socket to that mirror's process. */
 #pragma once
 
 #include "base/ip.h"
 
 #include <stdint.h>
 
-/* Called in a thread of the connection's own; `fd` is the callee's. */
+/* Called in a separate thread for each connection. The callback owns `fd`. */
 typedef void door_fn(void *user, int fd);
 
-/* Listens from now on, for as long as the process lives: for the address and the port as soon as they can be had.
- * `id` is this mirror's. `ip` NULL: there is another door, which hands over what comes for `id`. 0 or a negative errno. */
+/* Starts accepting connections for the mirror `id`, until the process exits. Binding is retried until the
+ * address and the port are available. If `ip` is NULL, this process only receives the connections that
+ * another listener passes on. Returns 0 or a negative errno. */
 int door_open(const struct ip *ip, uint16_t port, uint32_t id, door_fn *on_connection, void *user);

@@ -1,3 +1,4 @@
+/* Undoes a repair's file exchange if an application has changed the old file (M27). */
 #include "mirror/exchange_guard.h"
 
 #include "mirror/content.h"
@@ -6,7 +7,8 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-/* The exchange itself has changed the ctime. Writers are probed first, so that one that ends meanwhile shows in the mtime. */
+/* Compares the file with `c->expected`, except for the ctime, which the exchange has changed. The check for
+ * writers comes first, so that a writer that finishes in between shows in the mtime. */
 static bool is_as_expected(const struct copy *c, int at, const char *name)
 {
         const struct stat *expected = c->expected;

@@ -1,3 +1,4 @@
+/* Matches paths against the exclude patterns, and updates the manifest when the patterns change (M29). */
 #include "mirror/exclude.h"
 
 #include "base/text.h"
@@ -28,7 +29,7 @@ bool exclude_has(const struct exclude *e, const char *dir, const char *name, boo
                (strcmp(e->own, e->primary) != 0 && pattern_excludes(e->primary, path, is_directory));
 }
 
-/* The path is on the heap, because a tree can be 2000 levels deep. */
+/* The path buffer is on the heap, because the recursion can be 2000 levels deep. */
 bool exclude_is_inside(const struct exclude *e, const struct tree *t, const char *dir)
 {
         struct listing names = {0};
@@ -53,7 +54,8 @@ bool exclude_is_inside(const struct exclude *e, const struct tree *t, const char
         return found;
 }
 
-/* `dir` is extended for each subdirectory, and is unchanged on return. */
+/* Removes the excluded entries below `dir` from the manifest. The recursion appends to `dir` and restores it
+ * before returning. */
 static void forget_excluded(const struct exclude *e, struct manifest *m, char dir[static ITEM_PATH])
 {
         size_t length = strlen(dir);

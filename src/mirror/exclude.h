@@ -1,7 +1,8 @@
-/* exclude.h - the paths that a node leaves out of replication.
+/* Decides which paths a node excludes from replication (setting `exclude`).
  *
- * M29: an excluded path has no entry in the manifest, so it is neither published nor replaced nor deleted. A replica applies both its own
- * patterns and those of the primary, because the two differ while a new configuration is being installed. */
+ * An excluded path has no entry in the manifest, so it is never published, replaced or deleted (M29). A
+ * replica applies both its own patterns and those of the primary, because the two differ while a new
+ * configuration is being installed. */
 #pragma once
 
 #include "config/mirror.h"
@@ -13,13 +14,14 @@ struct exclude {
         char primary[MIRROR_EXCLUDE_BYTES];
 };
 
-/* Whether the path, or a directory above it, is excluded. `e` may be NULL. */
+/* Returns true if the path or one of its ancestors is excluded. `e` may be NULL. */
 bool exclude_has(const struct exclude *e, const char *dir, const char *name, bool is_directory);
-/* Whether the directory contains an excluded path at any depth, or cannot be read. */
+/* Returns true if the directory contains an excluded path at any depth, or cannot be read. */
 bool exclude_is_inside(const struct exclude *e, const struct tree *t, const char *dir);
 
-/* Puts the patterns into effect and removes the excluded paths from the manifest. `primary` NULL: the primary's last known patterns.
- * Outside of a transaction. Returns 1 if the patterns have changed and the tree must be scanned, 0 if not, or a negative errno. */
+/* Puts the patterns into effect and removes the excluded paths from the manifest. If `primary` is NULL, the
+ * primary's last known patterns are used. Must be called outside of a transaction. Returns 1 if the patterns
+ * have changed and the tree must be scanned, 0 if not, or a negative errno. */
 int exclude_apply(struct exclude *e, struct manifest *m, const char *own, const char *primary);
-/* The primary's patterns as they were last applied. */
+/* Reads the primary's patterns as they were last applied. */
 void exclude_read_primary(struct manifest *m, char ret_patterns[static MIRROR_EXCLUDE_BYTES]);

@@ -1,4 +1,5 @@
-/* Everybody but the owner: asks it what is new, and makes the own tree the same. */
+/* The main loop of the replica role: connects to the primary, requests its changes, and applies them to the
+ * local tree. */
 #include "mirror/follow.h"
 
 #include "base/text.h"
@@ -14,19 +15,20 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define CALL_PATIENCE 2000      /* ms to reach the owner */
-#define PATIENCE      500       /* ms that it may wait for news with its answer */
-#define LINGER        50        /* while the disk is owed a sync, for which news may come in time */
-#define ALONG         (4 << 20) /* bytes of small files that come with their news */
-#define AGAIN         300       /* ms until it is called again */
-#define FULL          3000      /* ms until what there was no room for is tried again */
-#define WORD          1000      /* ms without an owner until that is believed */
-#define OLDER         60000 /* ms until a server that is no node gives up a timeline that no owner knows */
-#define HOLD          60000 /* ms that an unfinished file holds back what was replaced: some are never finished */
-#define NAMES         10000 /* former ones, after which the oldest are forgotten */
-#define JUMP          2000  /* ms by which the lag shrinks at once, so that the core is told without delay */
+#define CALL_PATIENCE 2000      /* connect timeout, in ms */
+#define PATIENCE      500       /* ms for which the primary may delay its reply to wait for changes */
+#define LINGER        50        /* the shorter delay while a sync is due, which a prompt batch could share */
+#define ALONG         (4 << 20) /* maximum bytes of inline file content in one reply */
+#define AGAIN         300       /* ms between connection attempts */
+#define FULL          3000      /* ms before a retry when the disk is full */
+#define WORD          1000      /* ms to wait for haven-core to name a primary */
+#define OLDER         60000     /* ms until a receiver gives up a timeline that no primary knows */
+/* maximum ms that an unfinished file keeps replaced files held back; some files never finish */
+#define HOLD  60000
+#define NAMES 10000 /* the former names are pruned each time this many have arrived */
+#define JUMP  2000  /* if the lag drops by more ms than this, haven-core is notified at once */
 
-/* --- the owner, as copy.h wants it --- */
+/* --- Callbacks for struct copy_owner --- */
 
 static int ask_for(void *user, const struct wanted *w, uint64_t offset)
 {
@@ -53,7 +55,7 @@ static int receive(void *user, const struct wanted *w, int fd)
         return follow_receive(user, w, fd, error);
 }
 
-/* --- one connection --- */
+/* --- One connection to the primary --- */
 
 static int call(const struct mirror *m, const struct ip *owner)
 {
@@ -101,7 +103,8 @@ static int hear_wanting(struct follow *f)
         return error ? error : failed;
 }
 
-/* Another timeline than before: what is here is judged by what that contains (M10, M18). */
+/* Switches to the primary's timeline if it has changed. Local files are then evaluated against the history of
+ * that timeline (M10, M18). */
 static int follow_line(struct follow *f, const struct say_welcome *w)
 {
         struct copy *c = &f->copy;
@@ -114,18 +117,21 @@ static int follow_line(struct follow *f, const struct say_welcome *w)
         c->floor = w->floor;
         c->past = w->past;
         f->oldest = f->newest = (struct due){0};
-        f->done_ms = mirror_now_ms(); /* none of its files has been tried yet */
+        f->done_ms = mirror_now_ms(); /* No file of the new timeline has been tried yet. */
         copy_follow(c, again, w->before && w->before == seen);
         manifest_begin(f->m->manifest);
         manifest_set_number(f->m->manifest, "seen", w->line);
-        manifest_set_number(f->m->manifest, "opened", 0); /* somebody was the owner after this node */
+        /* Another node has been the primary since this one. */
+        manifest_set_number(f->m->manifest, "opened", 0);
         atomic_store(&f->m->opened, 0);
         int error = manifest_commit(f->m->manifest);
         return error ? error : manifest_sync(f->m->manifest);
 }
 
-/* M10, but for a server that is no node: the owner of its timeline may be gone for good, and nobody is to begin a new one
- * for its sake. After a while it begins anew, with all that it has as its own changes. */
+/* Refuses a primary whose timeline is older than this replica's (M10). A receiver, which is not a cluster
+ * node, makes an exception: its previous primary may never return, and no node begins a new timeline for a
+ * receiver's sake. After OLDER ms, the receiver therefore starts over and treats all its files as local
+ * changes. */
 static int hear_older(struct follow *f, bool older)
 {
         struct mirror *m = f->m;
@@ -149,7 +155,8 @@ static int hear_older(struct follow *f, bool older)
         return manifest_commit(m->manifest);
 }
 
-/* The owner looks at its files, and says how it hashes them: a copy that has no position to lose looks at its own meanwhile. */
+/* Adopts the hash seed from the refusal of a primary that is still scanning. A replica that has no position
+ * to lose can then scan its own tree at the same time. */
 static void prepare(struct follow *f, struct reader *r)
 {
         const uint8_t *seed = reader_left(r) >= HASH_SEED ? get_bytes(r, HASH_SEED) : NULL;
@@ -158,7 +165,8 @@ static void prepare(struct follow *f, struct reader *r)
                 (void)account_seed(f->m, seed);
 }
 
-/* -EAGAIN: the connection is good for nothing yet, and the owner has said why or we know; -EHOSTDOWN: it is none. */
+/* Performs the handshake. Returns 0 or a negative errno: -EAGAIN if the primary is not ready or the replica
+ * must scan first, and -EHOSTDOWN if a receiver should try another node. */
 static int greet(struct follow *f)
 {
         struct mirror *m = f->m;
@@ -199,7 +207,7 @@ static int greet(struct follow *f)
         bool looked = m->looked;
         if (!account_seed(m, w.seed))
                 return -ENOMEM;
-        if (looked && !m->looked) { /* all that is here has to be looked at anew */
+        if (looked && !m->looked) { /* The hash seed has changed, so the whole tree must be scanned again. */
                 f->copy.mine = (struct lines){0};
                 f->copy.line = 0;
         }
@@ -209,7 +217,8 @@ static int greet(struct follow *f)
                 return error ? error : -EAGAIN;
         f->cuts = w.cuts;
         error = follow_line(f, &w);
-        /* what was wanted is forgotten with the connection: it is told again from where this copy is whole */
+        /* The wanted entries belong to one connection. The primary sends them again, starting from this
+         * replica's position. */
         struct stamp newest = lines_newest(&f->copy.mine);
         f->told = newest.line == w.line ? newest.version : 0;
         f->all |= f->told == 0 || account_is_rebuilt(m);
@@ -220,6 +229,7 @@ static int greet(struct follow *f)
         return error ? error : failed;
 }
 
+/* Updates the replica's status for haven-core. */
 static void show(struct follow *f)
 {
         struct copy *c = &f->copy;
@@ -247,7 +257,7 @@ static void leave_alone(const struct follow *f, struct wanted *w)
         w->order = 0;
 }
 
-/* Who may be the owner next has to know them (M9). */
+/* Stores a file's former name, which this replica needs if it becomes the next primary (M9). */
 static void hear_name(struct follow *f, struct reader *r)
 {
         struct former name;
@@ -260,6 +270,7 @@ static void hear_name(struct follow *f, struct reader *r)
                 manifest_former_prune(f->m->manifest);
 }
 
+/* Receives the primary's reply to SAY_ASK, and stores its entries as wanted. */
 static int hear_news(struct follow *f, struct say_told *ret_told)
 {
         struct manifest *m = f->m->manifest;
@@ -276,8 +287,9 @@ static int hear_news(struct follow *f, struct say_told *ret_told)
                 if (tag == SAY_ENTRY) {
                         hear_entry(&r, &w);
                         if (r.failed && !w.name[0])
-                                continue; /* nothing that could be here */
-                        if (r.failed)     /* what this node has there is not to be taken for gone */
+                                continue; /* The name is not valid, so no such entry can exist here. */
+                        /* Leave the local entry unchanged, so that it is not treated as deleted. */
+                        if (r.failed)
                                 leave_alone(f, &w);
                         follow_adapt(f, &w);
                         links |= w.is.kind == ITEM_LINK;
@@ -323,6 +335,7 @@ static int hear_news(struct follow *f, struct say_told *ret_told)
         return error ? error : failed;
 }
 
+/* Applies the primary's mode, owner and attributes to the root directory. */
 static void dress_root(struct follow *f)
 {
         struct item *is = &f->root;
@@ -349,7 +362,9 @@ static bool has(const struct follow *f, const struct due *d)
         return d->asked_ms > 0 && newest.line == f->copy.line && newest.version >= d->version;
 }
 
-/* No clocks are compared: it had all that there was when it asked. Where a sync takes many turns, it reaches an older one. */
+/* Updates the lag without comparing the clocks of two machines: on reaching a target, the replica has
+ * everything that existed when it sent that request. If a sync spans many requests, only the oldest target
+ * may have been reached. */
 static void note_level(struct follow *f)
 {
         struct due reached = {0};
@@ -367,7 +382,8 @@ static void note_level(struct follow *f)
                 f->received_ms = reached.asked_ms;
 }
 
-/* M17: a position is reported only when it would survive a power failure. */
+/* Makes the position durable and then reports it. A position is reported only when it would survive a power
+ * failure (M17). */
 static int save_position(struct follow *f)
 {
         struct stamp newest = lines_newest(&f->copy.mine);
@@ -386,7 +402,8 @@ static int save_position(struct follow *f)
         return 0;
 }
 
-/* Its position, for whoever compares copies when the owner is gone. */
+/* Syncs outstanding changes and reports the resulting position, by which the cluster compares the replicas if
+ * the primary has failed. */
 static int settle(struct follow *f)
 {
         struct mirror *m = f->m;
@@ -406,7 +423,7 @@ static int settle(struct follow *f)
         return 0;
 }
 
-/* It may be on its way for long. */
+/* Reports the number of wanted entries before they are applied, because the transfer may take a long time. */
 static void show_wanted(const struct follow *f)
 {
         struct mirror *m = f->m;
@@ -449,7 +466,7 @@ int follow_turn(struct follow *f)
         f->prefetch.announced = false;
         say_ask(f->wire, &ask);
         int error = wire_flush(f->wire);
-        /* an owner that is dead has no news ever */
+        /* A failed primary never replies, so do not wait for the reply before syncing. */
         if (!error && owes && !wire_wait(f->wire, 2 * LINGER))
                 error = settle(f);
         small_begin(&f->copy.small, &f->copy);
@@ -465,12 +482,14 @@ int follow_turn(struct follow *f)
                 return error;
         if (f->copy.unfinished == 0)
                 f->done_ms = now;
-        /* a file that was moved and changed may be gone from its old name, and not be finished under the new one */
+        /* Keep the held-back files while entries are unfinished: a file that was moved and changed may be
+         * gone from its old name but incomplete under its new name. */
         if (f->copy.unfinished == 0)
                 copy_sight(&f->copy, f->copy.sight);
         else if (f->copy.full || now - f->done_ms > HOLD)
                 copy_sight(&f->copy, told.sight);
-        if (f->copy.full && !manifest_has_room(f->m->manifest)) /* the tree's disk may have a lot */
+        /* Name the manifest, because the tree's disk may have plenty of space. */
+        if (f->copy.full && !manifest_has_room(f->m->manifest))
                 text_format(f->copy.why, sizeof(f->copy.why), "%s: %s", f->m->manifest_path,
                             strerror(ENOSPC));
         deletions_review(&f->copy);
@@ -482,8 +501,8 @@ int follow_turn(struct follow *f)
                 account_compared(f->m);
         }
         dress_root(f);
-        note_level(f); /* by the sync of this batch */
-                       /* M20 */
+        note_level(f); /* This batch's sync may have reached an earlier target. */
+                       /* Unpublished changes count as lag (M20). */
         f->newest = (struct due){.version = told.version, .ms = now - told.unpublished_ms, .asked_ms = now};
         text_copy(f->unpublished, sizeof(f->unpublished), told.why);
         if (f->oldest.asked_ms == 0)
@@ -491,7 +510,9 @@ int follow_turn(struct follow *f)
         note_level(f);
         show(f);
         error = prefetch_continue(f);
-        if (f->copy.full) { /* deletions may make room; contents are not to travel in vain all the time */
+        /* Free some space or pause, so that contents are not transferred in vain continuously. The connection
+         * stays open, because deletions may free space. */
+        if (f->copy.full) {
                 if (!manifest_has_room(f->m->manifest) || !trash_shrink(f->m->trash))
                         mirror_wait(f->m, FULL);
                 return 0;
@@ -556,7 +577,8 @@ void follow_prepare(struct follow *f, struct mirror *m)
                                       .stop = &m->stop,
                                       .busy = m->busy}};
         f->along = along_new();
-        (void)follow_exclude(f, NULL); /* each greeting repeats it */
+        /* An error can be ignored, because each handshake repeats this call. */
+        (void)follow_exclude(f, NULL);
         account_settle(m, &f->copy.mine);
         (void)save_position(f);
         copy_recover(&f->copy);
@@ -575,7 +597,7 @@ void follow_end(struct follow *f)
         marks_move(&f->look.resting, &f->m->marks);
 }
 
-/* Until the connection is over. */
+/* Connects to the primary, and replicates until the connection ends. */
 static int follow_once(struct follow *f)
 {
         struct mirror *m = f->m;
@@ -585,7 +607,8 @@ static int follow_once(struct follow *f)
         const struct ip *owner = m->node_count > 0 ? &m->nodes[f->node] : &m->owner;
         int fd = owner->family ? call(m, owner) : -EAGAIN;
         int error = fd < 0 ? fd : follow_connect(f, fd);
-        if (error && error != -EAGAIN && m->node_count > 0) /* whoever else may be it */
+        /* A receiver tries the next node, which may be the primary. */
+        if (error && error != -EAGAIN && m->node_count > 0)
                 f->node = (f->node + 1) % m->node_count;
         while (!error && !atomic_load(&m->stop))
                 error = repair_on_replica(f) == 0 && follow_look(f) ? follow_turn(f) : -EAGAIN;
@@ -602,7 +625,7 @@ static void tell_error(const struct follow *f, int error)
         case 0:
         case -EAGAIN:
         case -EHOSTDOWN:
-        case -EUCLEAN: /* main.c rebuilds the manifest */
+        case -EUCLEAN: /* main.c rebuilds the manifest. */
         case -ECANCELED: return;
         case -EACCES:
                 mirror_say(
@@ -620,7 +643,9 @@ static void tell_error(const struct follow *f, int error)
                         m->manifest_path, strerror(-error));
                 return;
         default:
-                if (f->node == 0) /* the last of those that were asked speaks, or the log has each for ever */
+                /* Report only the last node of each cycle; otherwise the log would repeat every node's error
+                 * forever. */
+                if (f->node == 0)
                         mirror_say(
                                 m,
                                 "the primary does not answer on TCP port %u: %s; check that havend is running there and that no firewall blocks the port",
@@ -628,7 +653,9 @@ static void tell_error(const struct follow *f, int error)
         }
 }
 
-/* A core that has begun anew may say only now that this node goes on as the owner: following would end its run (M9). */
+/* Waits briefly before the replica role starts without a known primary. A restarted haven-core may be about
+ * to say that this node is still the primary, and starting as a replica would prevent it from continuing its
+ * timeline (M9). */
 static void wait_for_word(const struct mirror *m)
 {
         for (int waited = 0; waited < WORD && !atomic_load(&m->stop); waited += 50)

@@ -1,4 +1,5 @@
-/* follow.h - the part of everybody but the owner, step by step: follow_run() (mirror.h) goes through them for ever. */
+/* The individual steps of the replica role. follow_run() (mirror.h) repeats them in the replica's thread
+ * until the role ends. */
 #pragma once
 
 #include "mirror/along.h"
@@ -10,75 +11,81 @@
 #include "mirror/say.h"
 #include "mirror/wire.h"
 
-#define FOLLOW_SCAN_EVERY 60000 /* ms at least between two full scans */
+#define FOLLOW_SCAN_EVERY 60000 /* minimum interval between full scans, in ms */
 
-/* It had everything at `ms` (mirror_now_ms()) if it reaches this version; 0: nothing is waited for. */
+/* A target for measuring the replication lag. Once the replica reaches `version`, it has every change that
+ * was made up to the time `ms` (mirror_now_ms()). A zeroed struct means that there is no target. */
 struct due {
         uint64_t version;
         int64_t ms;
-        int64_t asked_ms; /* at this time it had everything that the primary had published */
+        int64_t asked_ms; /* `version` covers everything that the primary had published at this time */
 };
 
 struct follow {
         struct mirror *m;
         struct copy copy;
         struct look look;
-        struct wire *wire;         /* NULL: nobody is followed now */
-        uint64_t told;             /* of the timeline that is followed */
-        bool all;                  /* everything is to be told, not only what is new */
-        bool compares;             /* everything was told, and some of it is unfinished */
-        uint64_t comparison;       /* the ticket of the requested comparison (repair.h), */
-        int64_t comparison_ms;     /* and when its listing had been processed; 0: not yet */
-        unsigned names;            /* former ones, heard since the oldest were forgotten */
-        bool cuts;                 /* the owner knows CHUNKS */
-        int64_t level_ms;          /* mirror_now_ms() when it had everything */
-        int64_t received_ms;       /* likewise, apart from unpublished changes */
-        char unread[TREE_WHY];     /* what the last periodic scan could not read; may be "" */
-        struct stamp durable;      /* the position that the manifest has on disk */
+        struct wire *wire;         /* NULL while not connected to a primary */
+        uint64_t told;             /* the primary has sent all entries up to this version */
+        bool all;                  /* request the full listing instead of only the changes */
+        bool compares;             /* a full listing has arrived, and some of its entries are unfinished */
+        uint64_t comparison;       /* ticket of the requested comparison (repair.h) */
+        int64_t comparison_ms;     /* when the listing for that comparison was processed; 0 if not yet */
+        unsigned names;            /* counts the former names received, in order to prune them periodically */
+        bool cuts;                 /* the primary supports SAY_CHUNKS */
+        int64_t level_ms;          /* the replica has every change made up to this time (mirror_now_ms()) */
+        int64_t received_ms;       /* the replica has every change published up to this time */
+        char unread[TREE_WHY];     /* the last periodic scan's read error; may be "" */
+        struct stamp durable;      /* the position that is stored in the manifest on disk */
         char unpublished[SAY_WHY]; /* why the primary has not published its latest changes; may be "" */
-        struct due oldest, newest; /* of those that it has not reached */
+        struct due oldest, newest; /* the oldest and the newest target not yet reached */
         struct along *along;
         struct prefetch prefetch;
         struct owners owners;
-        struct item root; /* what the tree's own directory is to be like; kind GONE: not told */
+        struct item root; /* wanted attributes of the root directory; ITEM_GONE until received */
         bool root_is_new;
-        int64_t done_ms;   /* likewise when nothing was unfinished */
-        uint32_t patience; /* ms that the owner may wait for news with its answer */
-        size_t node;       /* of m->nodes: who is called */
-        int64_t older_ms;  /* since when only older timelines are heard of; 0: they are not */
-        int64_t look_at;   /* mirror_now_ms() of the next full scan, */
-        int64_t rest_at;   /* and of the next one at files that rest (busy.h) */
+        int64_t done_ms;   /* when the replica last had no unfinished entry */
+        uint32_t patience; /* ms for which the primary may delay its reply to wait for changes */
+        size_t node;       /* index in m->nodes of the node to connect to */
+        int64_t older_ms;  /* since when only primaries with older timelines have answered, or 0 */
+        int64_t look_at;   /* time of the next full scan (mirror_now_ms()) */
+        int64_t rest_at;   /* time of the next scan of the resting busy files (busy.h) */
 };
 
-/* Looks at what a crash or another role has left. */
+/* Initializes `f`, and cleans up after a crash or after the node's previous role. */
 void follow_prepare(struct follow *f, struct mirror *m);
-/* Looks where this tree was changed, as a whole the first time. A periodic scan also runs follow_turn().
- * False: it cannot be known, or the connection is over. */
+/* Scans the parts of the local tree that have changed, or the whole tree the first time. A periodic full scan
+ * also calls follow_turn(). Returns false if the scan is incomplete or the connection has ended. */
 bool follow_look(struct follow *f);
-/* Greets the owner over `fd`, which it takes over. 0; -EAGAIN: the connection is good for nothing yet, and the owner
- * has said why, or we have to look first; or another negative errno. */
+/* Performs the handshake with the primary, and takes ownership of `fd`. Returns 0 or a negative errno.
+ * -EAGAIN means that the primary has refused for now, or that the replica must scan its tree first. */
 int follow_connect(struct follow *f, int fd);
-/* Asks once, and does what it is told. 0, or a negative errno: the connection is over. */
+/* Requests changes from the primary once and applies them. Returns 0, or a negative errno if the connection
+ * must be closed. */
 int follow_turn(struct follow *f);
 void follow_disconnect(struct follow *f);
 void follow_end(struct follow *f);
 
-/* --- between the files follow*.c --- */
+/* --- Internal interface of follow*.c --- */
 
-/* follow_settings.c: what this replica announces in its greeting. */
+/* Returns the feature bits that this replica announces in SAY_HELLO (follow_settings.c). */
 uint32_t follow_features(const struct mirror *m);
-/* Applies the replica's patterns and the primary's; NULL: those that are known. 0 or a negative errno. */
+/* Applies the exclude patterns of the replica and of the primary. If `primary` is NULL, its last known
+ * patterns are used. Returns 0 or a negative errno. */
 int follow_exclude(struct follow *f, const char *primary);
-/* Adapts an entry from the primary to this replica's patterns and IDs. */
+/* Adapts an entry from the primary to this replica's exclude patterns and to its user and group IDs. */
 void follow_adapt(const struct follow *f, struct wanted *w);
-/* After the entries of a reply. -EAGAIN: they must not be applied. */
+/* To be called after the entries of a reply have been received. Returns -EAGAIN if a user or group could not
+ * be looked up; the entries must then not be applied. */
 int follow_check_owners(const struct follow *f);
 
-/* follow_fetch.c: asks for a file, or a part of it. 0 or -ENOTCONN. */
+/* Queues a request for a file or a part of a file (follow_fetch.c). Returns 0 or -ENOTCONN. */
 int follow_ask(struct follow *f, enum say tag, const struct wanted *w, uint64_t offset, uint64_t size);
-/* The owner's next message, as wire_next(): it is alive, however long a file takes. */
+/* Reads the primary's next message like wire_next(), and records that the primary is alive, even during a
+ * long transfer. */
 int follow_next(struct follow *f, uint8_t *ret_tag, struct reader *ret_message);
-/* Writes the bytes of one answer. `error`: why they cannot be written; they are passed over. As copy_owner.receive. */
+/* Writes the data of one reply to `fd`. If `error` is set, the data is discarded instead. Returns the same
+ * values as copy_owner.receive. */
 int follow_receive(struct follow *f, const struct wanted *w, int fd, int error);
-/* copy_owner.change */
+/* Implements copy_owner.change (follow_change.c). */
 int follow_change(void *user, const struct wanted *w, int from, uint64_t size, int fd, bool cloned);

@@ -1,5 +1,5 @@
-/* Large files of which an older one is here: the owner says what pieces the new one is made of, and is asked for those that
- * the older one has not. */
+/* Delta transfer of a large file of which the replica has an older version. The primary lists the hashes of
+ * the new version's chunks, and the replica requests only the chunks that its older version lacks. */
 #include "mirror/follow.h"
 
 #include "mirror/chunk.h"
@@ -11,14 +11,14 @@
 #include <string.h>
 #include <unistd.h>
 
-#define ASKED   16 /* parts under way */
-#define SHIFTED 8  /* if more than this fraction of the blocks differs, the content may have been shifted */
-#define LARGEST (4 << 20) /* bytes of one part */
+#define ASKED   16        /* maximum number of outstanding requests for parts */
+#define SHIFTED 8         /* if more than 1/SHIFTED of the blocks differ, the content may have been shifted */
+#define LARGEST (4 << 20) /* maximum size of a requested part, in bytes */
 
-/* Pieces of the older file, to be found by their hashes: an open table, at most half full. */
+/* The chunks of the older file, in an open-addressing hash table that is at most half full. */
 struct pieces {
-        size_t count, room;  /* a power of two */
-        struct chunk *chunk; /* size 0: free */
+        size_t count, room;  /* `room`, the capacity, is a power of two */
+        struct chunk *chunk; /* a slot with size 0 is free */
 };
 
 static struct chunk *find(const struct pieces *p, const uint8_t hash[static MIRROR_HASH])
@@ -60,12 +60,12 @@ static bool note(void *user, const struct chunk *c)
         return true;
 }
 
-/* What is to be done to the new file, in order. */
+/* The ranges to write to the new file, in ascending order. */
 struct parts {
         size_t count, room;
         struct part {
                 uint64_t offset, end;
-                uint64_t from; /* in the older file; ASK: only the owner has it; ZERO: there is nothing */
+                uint64_t from; /* offset in the older file, or ASK to fetch the range, or ZERO for zeros */
         } * part;
 };
 #define ASK  UINT64_MAX
@@ -99,16 +99,17 @@ static int add(struct parts *p, uint64_t offset, uint64_t end, uint64_t from)
         return 0;
 }
 
-/* The older file is cut here while the owner cuts the new one. */
+/* The state of a comparison. The replica chunks the older file while the primary chunks the new one. */
 struct cutting {
         struct follow *f;
         const struct wanted *w;
         struct pieces old;
-        bool *in_place; /* for each block of SAY_PIECE bytes, whether the new file has it already; may be NULL */
-        size_t count, room; /* pieces of the new one, in order */
+        /* for each block of SAY_PIECE bytes, whether the new file already has it; may be NULL */
+        bool *in_place;
+        size_t count, room; /* count and capacity of `chunk`, the new file's chunks in order */
         struct chunk *chunk;
-        uint64_t size; /* of these together */
-        bool heard;    /* there are no more */
+        uint64_t size; /* total size of these chunks */
+        bool heard;    /* the primary's list has ended */
         int error;
 };
 
@@ -134,7 +135,7 @@ static void end(struct cutting *k, int error)
         k->error = k->error && error != -ENOTCONN ? k->error : error;
 }
 
-/* One message of the owner's. */
+/* Reads one message of the primary's chunk list. */
 static void hear(struct cutting *k)
 {
         struct reader r;
@@ -159,7 +160,8 @@ static void hear(struct cutting *k)
         }
 }
 
-/* The owner is heard meanwhile: the list of a large file is more than the kernel takes for us (wire.h). */
+/* Records a chunk of the older file, and reads any messages that have arrived. The chunk list of a large file
+ * exceeds the kernel's socket buffer (wire.h). */
 static bool on_older(void *user, const struct chunk *c)
 {
         struct cutting *k = user;
@@ -169,7 +171,8 @@ static bool on_older(void *user, const struct chunk *c)
         return k->error != -ENOTCONN && note(&k->old, c);
 }
 
-/* Whether the primary has the same block at that offset. Waits for its hash. */
+/* Returns true if the primary has the same block at this offset. Waits for the primary's hash of the
+ * block. */
 static bool is_unchanged(struct cutting *k, struct hash *hash, const uint8_t *bytes, struct chunk *block)
 {
         size_t i = (size_t)(block->offset / SAY_PIECE);
@@ -197,7 +200,8 @@ static int take_block(struct cutting *k, struct hash *hash, const uint8_t *bytes
         return block->zero ? 0 : copy_write(fd, bytes, block->size, block->offset);
 }
 
-/* One pass over the older file both compares and copies it. -ENOENT: it cannot be read. */
+/* Compares the older file block by block, and copies the unchanged blocks in the same pass. Returns -ENOENT
+ * if the older file cannot be read. */
 static int take_unchanged(struct cutting *k, int from, int fd)
 {
         static _Thread_local uint8_t bytes[SAY_PIECE];
@@ -230,7 +234,8 @@ static bool is_in_place(const struct cutting *k, const struct chunk *c)
         return all;
 }
 
-/* `cloned`: the new file is the older one so far. */
+/* Lists the ranges that must be written to the new file. `cloned` means that the new file starts as a reflink
+ * of the older one. */
 static int compare(const struct cutting *k, bool cloned, struct parts *ret_parts)
 {
         int error = 0;
@@ -245,7 +250,7 @@ static int compare(const struct cutting *k, bool cloned, struct parts *ret_parts
         return error;
 }
 
-/* Holes of the owner's are not sent: they are to be none of the old bytes. */
+/* Zeroes a range. The primary does not send its holes, so the older content must not remain there. */
 static int clear(int fd, const struct part *p)
 {
         static const uint8_t zeros[1 << 16];
@@ -275,7 +280,7 @@ static int copy_part(int from, int fd, const struct part *p, uint64_t *out)
         return 0;
 }
 
-/* Those of the older file first; then the others, of which some are always on their way. */
+/* Writes the parts that come from the older file, and then fetches the others with pipelined requests. */
 static int carry_out(struct follow *f, const struct wanted *w, int from, int fd, bool cloned,
                      const struct parts *p)
 {
@@ -300,7 +305,7 @@ static int carry_out(struct follow *f, const struct wanted *w, int from, int fd,
                         break;
                 int result = follow_receive(f, w, fd, error ? error : cloned ? clear(fd, part) : 0);
                 error = result == -ENOTCONN || !error ? result : error;
-                open--; /* the others' answers are on their way, also when one has failed */
+                open--; /* The remaining replies must be read even after an error. */
         }
         return error;
 }
@@ -309,7 +314,7 @@ struct change {
         struct follow *f;
         const struct wanted *w;
         int from, fd;
-        uint64_t size; /* of `from` */
+        uint64_t size; /* size of `from` */
         bool cloned;
         bool *in_place; /* as in struct cutting */
 };
@@ -320,10 +325,10 @@ static int cut_older(struct cutting *k, int from, uint64_t size)
         bool known = hash && chunk_file(from, size, hash, &k->f->m->stop, on_older, k);
 
         hash_free(hash);
-        return known ? 0 : -ENOENT; /* one that cannot be read here is replaced as a whole */
+        return known ? 0 : -ENOENT; /* If the older file cannot be read, the whole file is transferred. */
 }
 
-/* Compares fixed blocks (SAY_SUMS) or pieces that are cut by content (SAY_CHUNKS). */
+/* Finds the differing ranges by comparing fixed blocks (SAY_SUMS) or content-defined chunks (SAY_CHUNKS). */
 static int find_parts(const struct change *c, enum say request, struct parts *ret_parts)
 {
         struct cutting k = {.f = c->f, .w = c->w, .in_place = c->in_place};
@@ -361,13 +366,14 @@ int follow_change(void *user, const struct wanted *w, int from, uint64_t size, i
 
         if (!c.f->cuts)
                 return -ENOENT;
-        /* a file that keeps its size was probably overwritten in place; but blocks would read all holes of a sparse file */
+        /* A file with an unchanged size was probably overwritten in place, so try fixed blocks first. Skip
+         * that for a sparse file, because it would read all holes. */
         if (size == w->is.size && fstat(from, &st) == 0 && (uint64_t)st.st_blocks * 512 >= size / 2)
                 c.in_place = calloc((size_t)(size / SAY_PIECE) + 1, sizeof(*c.in_place));
         int error = c.in_place ? find_parts(&c, SAY_SUMS, &parts) : 0;
         if (!error && (!c.in_place || missing_bytes(&parts) > size / SHIFTED))
                 error = find_parts(&c, SAY_CHUNKS, &parts);
-        /* M12: what is written again must be hashed again */
+        /* A range that is written again must be hashed again (M12). */
         if (parts.count > 0 && parts.part[0].offset < copy->streamed) {
                 hash_begin(copy->hash);
                 copy->streamed = 0;

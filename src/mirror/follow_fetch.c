@@ -1,4 +1,4 @@
-/* A replica's requests for the contents of files, and the primary's answers. */
+/* Sends a replica's requests for file contents, and receives the primary's replies. */
 #include "mirror/follow.h"
 
 #include "base/text.h"
@@ -11,7 +11,7 @@ int follow_ask(struct follow *f, enum say tag, const struct wanted *w, uint64_t 
 
         text_copy(g.dir, sizeof(g.dir), w->dir);
         text_copy(g.name, sizeof(g.name), w->name);
-        say_get(f->wire, tag, &g); /* leaves with the others, when an answer is wanted */
+        say_get(f->wire, tag, &g); /* The request is buffered until a reply is needed. */
         return 0;
 }
 

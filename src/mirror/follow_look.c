@@ -1,13 +1,13 @@
-/* A replica scans its own tree for changes that the primary has not sent (M3, M11). */
+/* Scans a replica's own tree for local changes, which did not come from the primary (M3, M11). */
 #include "mirror/follow.h"
 
 #include "base/text.h"
 
-#define REST       1000    /* ms until busy files are looked at again */
-#define TURN_EVERY 200     /* ms of a periodic scan between two requests to the primary */
-#define SHARE      10      /* the pause after a full scan is so many times what the scan took; */
-#define SHARE_TOLD 500     /* with change notification so many times, */
-#define LONGEST    1800000 /* up to this many ms */
+#define REST       1000    /* ms between scans of the busy files */
+#define TURN_EVERY 200     /* ms between requests to the primary during a periodic scan */
+#define SHARE      10      /* pause after a full scan, as a multiple of the scan's duration */
+#define SHARE_TOLD 500     /* that multiple if file events are available */
+#define LONGEST    1800000 /* upper limit of the pause that SHARE_TOLD gives, in ms */
 
 static void schedule_scan(struct follow *f, int64_t took)
 {
@@ -62,11 +62,12 @@ static void look_at_events(struct follow *f)
 
 struct rescan {
         struct follow *f;
-        int64_t turn_at, turns_took; /* ms */
+        int64_t turn_at, turns_took; /* time of the next request, and total time spent replicating, in ms */
         bool disconnected;
 };
 
-/* Replication continues during a periodic scan. Otherwise the scan of a large tree would make the lag exceed `loss`. */
+/* Continues replication during a periodic scan. Otherwise the scan of a large tree would make the lag exceed
+ * `loss`. */
 static bool replicate_meanwhile(void *user)
 {
         struct rescan *s = user;
@@ -88,13 +89,15 @@ static bool replicate_meanwhile(void *user)
         return !s->disconnected && f->m->looked;
 }
 
-/* The periodic scan. A read error is reported, and does not stop replication. False: the connection has ended. */
+/* Runs the periodic full scan. A read error is reported, but does not stop replication. Returns false if the
+ * connection has ended. */
 static bool rescan(struct follow *f)
 {
         struct mirror *m = f->m;
         struct rescan s = {.f = f};
         int64_t began = mirror_now_ms();
-        /* look_whole() fills an empty manifest in a mode that is not meant for other writers */
+        /* Do not replicate while the manifest is empty: look_whole() then fills it in a mode that allows no
+         * other writer. */
         bool whole = look_whole(&f->look, manifest_is_empty(m->manifest) ? NULL : replicate_meanwhile, &s);
 
         f->all |= f->look.changes > 0;
@@ -105,7 +108,8 @@ static bool rescan(struct follow *f)
         return !s.disconnected;
 }
 
-/* Nobody else should write here. Who has done so all the same is put right by being told everything (M11). */
+/* No other process should write to a replica's tree. If one has done so anyway, the replica requests the full
+ * listing, which corrects the differences (M11). */
 bool follow_look(struct follow *f)
 {
         struct mirror *m = f->m;

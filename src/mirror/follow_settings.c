@@ -1,4 +1,4 @@
-/* The settings exclude, owners and security-attributes on a replica. */
+/* Applies the settings exclude, owners and security-attributes on a replica. */
 #include "mirror/follow.h"
 
 #include "mirror/gcm.h"
@@ -7,7 +7,8 @@
 
 uint32_t follow_features(const struct mirror *m)
 {
-        /* A node must not lose attributes that it would publish as the next primary. */
+        /* A cluster node always accepts security attributes, because it would publish them as the next
+         * primary. */
         bool security = m->node_count == 0 || m->options.security_attributes == MIRROR_SECURITY_REPLICATE;
 
         return SAY_KNOWS_OWNERS | SAY_PREFETCHES |
@@ -33,7 +34,8 @@ void follow_adapt(const struct follow *f, struct wanted *w)
                 owners_translate(&f->owners, &w->is);
                 return;
         }
-        /* A deletion affects only an entry of the manifest, which would be of another type and so not excluded. */
+        /* Turn the excluded entry into a deletion. This affects only an existing manifest entry, which would
+         * have another type and therefore not be excluded. */
         item_done(&w->is);
         w->is = (struct item){.kind = ITEM_GONE};
 }

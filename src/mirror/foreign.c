@@ -1,3 +1,4 @@
+/* Detects database directories by their layout, and disk images by QEMU's locks and by their signatures. */
 #include "mirror/foreign.h"
 
 #include "base/text.h"
@@ -17,7 +18,8 @@ static bool has_entry(int fd, const char *dir, const char *name, mode_t type)
         return fstatat(fd, path, &st, 0) == 0 && (st.st_mode & S_IFMT) == type;
 }
 
-/* A file name alone proves nothing, because anybody might upload such a file. Both servers create these directories first. */
+/* A file name alone proves nothing, because anybody might upload such a file. Both database servers create
+ * these subdirectories first. */
 bool foreign_is_database(int fd, const char *name)
 {
         if (has_entry(fd, name, "PG_VERSION", S_IFREG) && has_entry(fd, name, "global", S_IFDIR) &&
@@ -26,11 +28,12 @@ bool foreign_is_database(int fd, const char *name)
         return has_entry(fd, name, "ibdata1", S_IFREG) && has_entry(fd, name, "mysql", S_IFDIR);
 }
 
-/* QEMU shares a lock on one byte for each thing that it may do to an image, 100 and those after it; this one is for writing. It
- * does so for all formats, and for as long as a machine may write, also while that rests. */
+/* QEMU takes a shared lock on one byte for each permission that it holds on an image, starting at byte 100.
+ * Byte 101 stands for writing. QEMU does this for all formats, and for as long as the virtual machine may
+ * write, even while it is idle. */
 #define QEMU_FIRST  100
 #define QEMU_WRITES 101
-#define QEMU_MOST   8 /* bytes side by side that are shown as one lock */
+#define QEMU_MOST   8 /* maximum number of adjacent bytes that the kernel reports as one lock */
 
 bool foreign_is_run(int fd)
 {
@@ -40,7 +43,8 @@ bool foreign_is_run(int fd)
                l.l_len > 0 && l.l_len <= QEMU_MOST;
 }
 
-/* qcow2 and qed, VMDK (sparse, and ESX's), VHDX, VirtualBox's. A raw one looks like nothing. */
+/* The signatures are those of qcow2, QED, VMDK (sparse and ESX), VHDX and VirtualBox's VDI. A raw image has
+ * no signature. */
 bool foreign_is_image(int fd, const char *name)
 {
         static const struct {

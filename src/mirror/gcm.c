@@ -1,3 +1,4 @@
+/* Encrypts and decrypts the large frames of a mirror connection with OpenSSL's AES-256-GCM. */
 #include "mirror/gcm.h"
 
 #include "base/bytes.h"
@@ -39,8 +40,9 @@ void gcm_done(struct gcm *g)
         sodium_memzero(g, sizeof(*g));
 }
 
-/* OpenSSL is initialized on first use, because it takes memory. Its configuration file could disable the cipher after the peer has
- * been told that it is available, and its exit handler would free memory that other threads still use. */
+/* Initializes OpenSSL only on first use, to save memory. The configuration file is not loaded, because it
+ * could disable a cipher that was already announced to the peer. The exit handler is disabled, because it
+ * would free memory that other threads still use. */
 static bool create_context(struct gcm *g, bool encrypts)
 {
         if (!OPENSSL_init_crypto(OPENSSL_INIT_NO_LOAD_CONFIG | OPENSSL_INIT_NO_ATEXIT, NULL))
@@ -50,7 +52,7 @@ static bool create_context(struct gcm *g, bool encrypts)
                EVP_CipherInit_ex(g->context, EVP_aes_256_gcm(), NULL, NULL, NULL, encrypts) == 1;
 }
 
-/* Everything but the tag. */
+/* Encrypts or decrypts one frame. The caller handles the tag. */
 static bool transform(struct gcm *g, bool encrypts, uint8_t *bytes, size_t n, uint64_t position)
 {
         uint8_t nonce[NONCE], associated[sizeof(position)];

@@ -1,7 +1,9 @@
-/* gcm.h - AES-256-GCM for one direction of a connection. With AES instructions, it takes a third of the time of libsodium's stream.
+/* AES-256-GCM for one direction of a mirror connection. With AES instructions, it takes a third of the
+ * processor time of libsodium's stream cipher.
  *
- * The nonce is the number of the frame, so the receiver accepts each frame only once and only in order. The key is replaced by its
- * hash after every GCM_FRAMES_PER_KEY frames, which keeps the amount of data per key far below the limit of GCM. */
+ * The nonce is the number of the frame, so the receiver accepts each frame only once and only in order. The
+ * key is replaced by its hash after every GCM_FRAMES_PER_KEY frames, which keeps the amount of data per key
+ * far below the limit of GCM. */
 #pragma once
 
 #include <stdbool.h>
@@ -14,16 +16,17 @@
 
 struct gcm {
         uint8_t key[GCM_KEY];
-        uint64_t frames;                   /* so far */
+        uint64_t frames;                   /* number of frames processed */
         struct evp_cipher_ctx_st *context; /* NULL until the first frame */
 };
 
-/* Whether this processor has the instructions. */
+/* Returns true if this processor has AES instructions. */
 bool gcm_is_fast(void);
 /* Derives the key from `session_key`, which must be new for each connection and direction. */
 void gcm_init(struct gcm *g, const uint8_t session_key[static GCM_KEY]);
 void gcm_done(struct gcm *g);
-/* Both work in place; the tag follows the `n` bytes. `position` is authenticated, and must be the same on both sides.
- * 0 or a negative errno, after which `g` must not be used again; -EBADMSG: the frame is not authentic. */
+/* Encrypt or decrypt `n` bytes in place; the tag follows those bytes. `position` is authenticated, and must
+ * be the same on both sides. Both functions return 0 or a negative errno, which is -EBADMSG if the frame is
+ * not authentic. After an error, `g` must not be used again. */
 int gcm_encrypt(struct gcm *g, uint8_t *bytes, size_t n, uint64_t position);
 int gcm_decrypt(struct gcm *g, uint8_t *bytes, size_t n, uint64_t position);

@@ -1,3 +1,5 @@
+/* Hashes growing files, such as logs, on the primary without rereading their old part where possible
+ * (M25). */
 #include "mirror/growth.h"
 
 #include "mirror/appenders.h"
@@ -8,17 +10,17 @@
 #include <string.h>
 #include <unistd.h>
 
-#define LEAST      (1 << 20) /* bytes */
-#define LOGS       32        /* that are observed; each takes a fanotify group */
-#define TRUSTED_MS 300000    /* after which a log is read completely again */
-#define ENDING     256       /* bytes */
+#define LEAST      (1 << 20) /* minimum file size in bytes */
+#define LOGS       32        /* maximum number of watched files; each needs its own fanotify group */
+#define TRUSTED_MS 300000    /* interval after which a log is read completely again */
+#define ENDING     256       /* number of trailing bytes that are remembered */
 
 static struct log {
         int watch;
         dev_t device;
         uint64_t inode;
-        uint8_t hash[MIRROR_HASH]; /* of the content that was read last, */
-        uint8_t ending[ENDING];    /* and its last bytes, which reveal a truncation */
+        uint8_t hash[MIRROR_HASH]; /* hash of the content that was read last */
+        uint8_t ending[ENDING];    /* the last bytes of that content, which reveal a truncation */
         int64_t read_ms;           /* when the file was last read completely */
 } logs[LOGS];
 static size_t log_count;
@@ -35,7 +37,8 @@ void growth_forget(void)
                 forget(logs);
 }
 
-/* NULL: the file cannot be observed. */
+/* Returns the record for the file, and starts watching the file if necessary. Returns NULL if it cannot be
+ * watched. */
 static struct log *observe(int file, const struct stat *st)
 {
         int64_t now = mirror_now_ms();
@@ -68,7 +71,8 @@ static bool hash_range(struct look *l, int file, uint64_t from, uint64_t to,
         return whole;
 }
 
-/* `*ret_untouched`: no program has written to the old part. */
+/* Hashes only the appended part, continuing from the cached hash state. Sets `*ret_untouched` if no program
+ * has written to the old part. Returns false if the whole file must be read. */
 static bool read_new_part(struct look *l, int file, const struct log *g, const struct item *old,
                           uint64_t size, uint8_t ret_hash[static MIRROR_HASH], bool *ret_untouched)
 {
@@ -78,12 +82,14 @@ static bool read_new_part(struct look *l, int file, const struct log *g, const s
         bool continues = memcmp(g->hash, old->hash, MIRROR_HASH) == 0 &&
                          read_ending(file, old->size, ending) && memcmp(ending, g->ending, ENDING) == 0;
 
-        /* last, so that it covers what was just read; and always, so that the events before a complete read are consumed */
+        /* Check the writers last, so that the check covers the data just read. Check them in every case, so
+         * that the events before a complete read are consumed. */
         *ret_untouched = appenders_only(g->watch, file) && continues;
         return *ret_untouched && hashed;
 }
 
-/* M27: the old part of a log has changed although it was only appended to. A memory mapping could explain that, too. */
+/* Records possible damage if the old part of a log has changed although the log was only appended to (M27). A
+ * write through a memory mapping could also explain the change. */
 static void suspect_damage(struct look *l, int file, const char *dir, const struct row *old)
 {
         struct damage d = {
@@ -95,7 +101,8 @@ static void suspect_damage(struct look *l, int file, const char *dir, const stru
                 (void)damage_put(&d);
 }
 
-/* The old part has not changed if it still has its hash. The new part is compared before and after. */
+/* Hashes the whole file, and verifies that it has only grown. The old part must still have its recorded hash.
+ * The new part must hash identically before and after the full read. */
 static bool read_all(struct look *l, int file, const struct item *old, uint64_t size,
                      uint8_t ret_hash[static MIRROR_HASH])
 {

@@ -1,3 +1,4 @@
+/* Implements the content hash with XXH3, and caches intermediate states for files that grow. */
 #include "mirror/hash.h"
 
 #include <sodium.h>
@@ -5,7 +6,7 @@
 #include <string.h>
 #include <xxhash.h>
 
-#define KEPT 2048 /* states of 576 bytes */
+#define KEPT 2048 /* number of cached states, of 576 bytes each */
 
 /* On x86, the library may have this variant, which uses the widest vector instructions of the processor. */
 extern XXH_errorcode XXH3_128bits_update_dispatch(XXH3_state_t *state, const void *bytes, size_t n)
@@ -13,16 +14,16 @@ extern XXH_errorcode XXH3_128bits_update_dispatch(XXH3_state_t *state, const voi
 
 struct kept_state {
         uint8_t hash[MIRROR_HASH];
-        uint64_t used; /* when it was stored, by `clock` */
+        uint64_t used; /* value of `clock` when the state was stored */
         XXH3_state_t *state;
 };
 
 struct hash {
         XXH3_state_t *state;
-        struct kept_state *kept; /* KEPT of them, or NULL */
+        struct kept_state *kept; /* array of KEPT states, or NULL */
         size_t kept_count;
         uint64_t clock;
-        uint8_t secret[192]; /* must outlive the state's use of it */
+        uint8_t secret[192]; /* `state` points to this secret */
 };
 
 _Static_assert(sizeof(XXH128_canonical_t) == MIRROR_HASH, "128 bits");
@@ -91,7 +92,7 @@ static struct kept_state *find_kept(const struct hash *h, const uint8_t *hash)
         return NULL;
 }
 
-/* An unused slot, or else the oldest. NULL: no memory. */
+/* Returns an unused cache slot, or else the oldest one. Returns NULL if out of memory. */
 static struct kept_state *free_slot(struct hash *h)
 {
         if (!h->kept)
@@ -133,7 +134,7 @@ bool hash_resume(struct hash *h, const uint8_t hash[static MIRROR_HASH])
         return k != NULL;
 }
 
-/* With its end, which hardly any content has. */
+/* The null byte is included, so that a path's hash is unlikely to equal that of a file's content. */
 void hash_path(struct hash *h, const char *path, uint8_t ret_hash[static MIRROR_HASH])
 {
         hash_begin(h);

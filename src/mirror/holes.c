@@ -1,3 +1,4 @@
+/* Finds the holes in sparse files with SEEK_DATA and SEEK_HOLE. */
 #include "mirror/holes.h"
 
 #include <errno.h>
@@ -8,7 +9,7 @@ static uint64_t seek(int fd, uint64_t at, uint64_t end, int whence, uint64_t unk
 {
         off_t to = lseek(fd, (off_t)at, whence);
 
-        if (to == -1 && errno == ENXIO) /* a hole up to its end, which may be nearer than it was */
+        if (to == -1 && errno == ENXIO) /* The hole extends to the end of the file, which may have shrunk. */
                 to = lseek(fd, 0, SEEK_END);
         if (to == -1)
                 return unknown;

@@ -1,13 +1,16 @@
-/* holes.h - what a sparse file has nothing of need not be read, nor written: a hole may be larger than the disk. */
+/* Finds the holes in sparse files, so that they need not be read or written. A hole may be larger than the
+ * disk. */
 #pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
-/* Up to where there is only a hole from `at` on, `end` at most; `at`: there is something, or nobody can say. */
+/* Returns the end of the hole at offset `at`, but at most `end`. Returns `at` if there is data at that
+ * offset, or if holes cannot be detected. */
 uint64_t hole_end(int fd, uint64_t at, uint64_t end);
-/* The same of what is no hole. */
+/* Returns the end of the data at offset `at`, but at most `end`. */
 uint64_t data_end(int fd, uint64_t at, uint64_t end);
-/* Nothing but zeros: only after such bytes a hole is worth the question. `n` is not 0. */
+/* Returns true if all `n` bytes are zero; `n` must not be 0. Callers look for a hole only after reading such
+ * bytes. */
 bool is_zero(const uint8_t *bytes, size_t n);

@@ -1,3 +1,4 @@
+/* Caches user and group lookups, which a background thread performs and refreshes. */
 #include "mirror/identity.h"
 
 #include "base/instant.h"
@@ -13,11 +14,11 @@
 #include <time.h>
 
 #define WAIT_S     2
-#define REFRESH_S  10  /* at least between two passes over all questions, */
-#define SHARE      100 /* and so many times what a pass took */
+#define REFRESH_S  10  /* minimum interval between two refreshes of the cache */
+#define SHARE      100 /* additional interval, as a multiple of the time that a refresh took */
 #define BUFFER_MAX (16 << 20)
 
-/* Questions are never removed, and `by_name` and the member that is asked for never change. */
+/* A cached lookup. Entries are never removed, and their key (`by_name` and the name or ID) never changes. */
 struct question {
         struct question *next;
         bool by_name;
@@ -32,7 +33,7 @@ static struct {
         void *index;
         struct question *first, *last, *unasked;
         size_t count;
-        struct question spare; /* for one ID at a time when the cache is full */
+        struct question spare; /* looks up one ID at a time when the cache is full */
         bool spare_asked;
         uint64_t generation;
 } cache = {.lock = PTHREAD_MUTEX_INITIALIZER, .news = PTHREAD_COND_INITIALIZER};
@@ -48,7 +49,7 @@ static int compare(const void *x, const void *y)
                           : (a->identity.id > b->identity.id) - (a->identity.id < b->identity.id);
 }
 
-/* 0, ENOENT, or another errno. */
+/* Queries the name service. Returns 0, ENOENT, or another errno. */
 static int ask_system(bool by_name, struct identity *i, char *buffer, size_t size)
 {
         struct passwd user, *u = NULL;
@@ -68,7 +69,8 @@ static int ask_system(bool by_name, struct identity *i, char *buffer, size_t siz
         return by_name || text_copy(i->name, sizeof(i->name), u ? u->pw_name : g->gr_name) ? 0 : ENOENT;
 }
 
-/* With the lock, which is released meanwhile. A failed lookup leaves the last result in place. */
+/* Performs one lookup. The caller holds the lock, which is released during the query. A failed lookup leaves
+ * the previous result in place. */
 static void resolve(struct question *q)
 {
         struct identity i = q->identity;
@@ -156,7 +158,8 @@ static void *run(void *user)
         return NULL;
 }
 
-/* With the lock. The result is valid until the lock is released. NULL: there is none yet. */
+/* Looks up an ID through the spare entry. The caller holds the lock, and the result is valid until the lock
+ * is released. Returns NULL if there is no result yet. */
 static const struct question *ask_spare(const struct question *key, const struct timespec *until)
 {
         bool asked = false;

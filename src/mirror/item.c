@@ -1,3 +1,4 @@
+/* Copies, compares, encodes and decodes items, and handles paths within a mirrored tree. */
 #include "mirror/item.h"
 
 #include "base/text.h"

@@ -1,4 +1,5 @@
-/* item.h - what a name in a mirrored tree stands for, as its owner tells it. */
+/* An item describes one entry of a mirrored tree (type, attributes and content hash) as the primary publishes
+ * it. This header also has helpers for paths within the tree. */
 #pragma once
 
 #include "base/bytes.h"
@@ -11,53 +12,57 @@
 #define MIRROR_HASH  16
 #define ITEM_NAME    256
 #define ITEM_PATH    4096
-#define ITEM_EXTRA   32768 /* extended attributes, ACLs among them; or where a link leads */
+#define ITEM_EXTRA   32768 /* maximum size of the extended attributes (including ACLs) or of a link target */
 #define ITEM_ENCODED (ITEM_PATH + ITEM_NAME + ITEM_EXTRA + 128)
 
 enum item_kind {
+        /* a deleted entry */
         ITEM_GONE,
         ITEM_DIRECTORY,
         ITEM_FILE,
         ITEM_LINK,
-        ITEM_LEFT, /* something is there that is not mirrored: a mount, a device, a database, the disk of a machine that runs. What a copy has
-                      at that name and below is left alone */
+        /* An entry that is not replicated: a mount point, a device, a database directory, or the disk image
+         * of a running virtual machine. A replica leaves its own files at and below that name unchanged. */
+        ITEM_LEFT,
         ITEM_KINDS
 };
-/* The size of an ITEM_LEFT that is a file, and is told once no machine runs from it; and of an ITEM_GONE that is such a one
- * elsewhere now: nobody but the copies has it as it was told. */
+/* A special value of `size`. In an ITEM_LEFT, it marks a disk image that is published once its virtual
+ * machine has stopped. In an ITEM_GONE, it marks a file that is in use as such an image under another name,
+ * so that only the replicas still have its published content. */
 #define ITEM_LEFT_FILE 1
 
 struct item {
         enum item_kind kind;
-        uint32_t mode, uid, gid; /* mode without the kind */
-        uint64_t size;           /* of a file */
+        uint32_t mode, uid, gid; /* `mode` excludes the file type bits */
+        uint64_t size;           /* size of a regular file */
         int64_t mtime;           /* ns since 1970 */
-        uint64_t shared;         /* names with one number are one file (M5); 0: it has one name */
+        uint64_t shared; /* names with the same value are hard links to one file (M5); 0 for a single name */
         uint8_t hash[MIRROR_HASH];
         size_t extra_size;
-        uint8_t *extra; /* the item's own */
+        uint8_t *extra; /* extended attributes or link target; owned by the item */
 };
 
-/* A file, told or not. */
+/* Returns true for a regular file, including a disk image that is currently not replicated. */
 bool item_is_file(const struct item *i);
 void item_done(struct item *i);
-/* 0 or -ENOMEM. */
+/* Makes a deep copy. Returns 0 or -ENOMEM. */
 int item_copy(const struct item *from, struct item *ret_item);
-/* A copy that has `a` need not be changed to have `b`. */
+/* Returns true if the items have the same content and attributes. */
 bool item_equal(const struct item *a, const struct item *b);
-/* The same but for what a person may change without touching the content. */
+/* Returns true if the items have the same type, size and hash, regardless of their attributes. */
 bool item_same_content(const struct item *a, const struct item *b);
 int64_t item_time(const struct timespec *t);
 
 void item_put(struct writer *w, const struct item *i);
-/* Fails the reader for what no owner tells; then there is nothing to free. */
+/* Decodes an item. An invalid item makes the reader fail; there is then nothing to free. */
 void item_get(struct reader *r, struct item *ret_item);
 
-/* A directory as "" (the root) or "a/b", and a name in it: nothing that leads out of the tree or hides. */
+/* Validates a directory ("" for the root, or "a/b") and a name in it. Rejects overlong paths, empty
+ * components, "." and "..", so that a path cannot lead out of the tree. */
 bool item_place_is_good(const char *dir, const char *name);
-/* "a/b" from "a" and "b". False: too long. */
+/* Joins "a" and "b" into "a/b". Returns false if the result is too long. */
 bool item_path(const char *dir, const char *name, char path[static ITEM_PATH]);
-/* Whether `path` is the directory `dir`, which is not the root, or is below it. */
+/* Returns true if `path` equals `dir` or is below it. `dir` must not be the root. */
 bool item_is_within(const char *path, const char *dir);
-/* Splits "a/b/c" into "a/b" and "c"; the root has no name. */
+/* Splits "a/b/c" into the directory "a/b" and the returned name "c". The root has an empty name. */
 const char *item_split(const char *path, char dir[static ITEM_PATH]);

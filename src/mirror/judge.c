@@ -1,3 +1,5 @@
+/* Implements the rules for discarding replaced files (M13, M14) and for advancing a replica's position (M8,
+ * M17). */
 #include "mirror/judge.h"
 
 enum fate judge_replaced(const struct lines *past, uint64_t line, const struct replaced *r)

@@ -1,40 +1,45 @@
-/* judge.h - what may be dropped, believed, claimed. Pure. */
+/* The safety decisions of a replica: which replaced files it may discard, and which position it may report.
+ * The functions have no side effects. */
 #pragma once
 
 #include "mirror/lines.h"
 
-/* What a receiver has replaced or removed, seen after that (M13). */
+/* Facts about a file that a replica has replaced or removed, gathered after the exchange (M13). */
 struct replaced {
-        bool known;   /* it was as the manifest says */
-        bool content; /* it is a file with something in it */
-        bool same;    /* what took its place has the same content */
-        bool lacked;  /* the owner should have that content or a later one of its name, and has not (M9) */
+        bool known;   /* the file matched its manifest row */
+        bool content; /* the file is a regular file and not empty */
+        bool same;    /* the replacement has the same content */
+        bool lacked;  /* the primary is missing this content, or a later content of this name (M9) */
         struct stamp stamp;
 };
 
 enum fate {
         FATE_DROP,
-        FATE_HOLD, /* until the owner has nothing out of sight (M14) */
-        FATE_ASIDE /* for good: it is a change that the owner never had */
+        FATE_HOLD, /* hold back until the primary has nothing out of sight (M14) */
+        FATE_ASIDE /* quarantine; the file may have changes that the primary never had */
 };
 
-/* `past`: what the timeline that is followed contains. */
+/* Decides the fate of a replaced file. `line` is the primary's timeline, and `past` lists the earlier
+ * timelines that it contains. */
 enum fate judge_replaced(const struct lines *past, uint64_t line, const struct replaced *r);
 
-/* How far a copy is after a batch of its owner (M17). Begins as {.told}; each thing that is missing lowers it. */
+/* The position of a replica after a batch (M17). It starts at `told`, and each entry or content that the
+ * replica lacks lowers it. */
 struct reach {
-        uint64_t told;  /* the owner has told everything up to here */
-        uint64_t reach; /* everything up to here is here, or was replaced */
-        uint64_t sight; /* once that is on the disk, what was replaced up to here may go (M14); 0: nothing */
+        uint64_t told;  /* the primary has sent all entries up to this version */
+        uint64_t reach; /* the replica has every content up to this version, or a newer one */
+        /* once the batch is on disk, files held back up to this version may be released (M14); 0 for none */
+        uint64_t sight;
 };
 
 struct reach reach_begin(uint64_t told);
-/* An entry could not be finished. `held` is the stamp of what is at that name, `first` the version in which the
- * name came to be. */
+/* Lowers the position for an entry that could not be finished. `held` is the stamp of the local entry at that
+ * name, and `first` is the version in which the name appeared. */
 void reach_unfinished(struct reach *r, uint64_t line, struct stamp held, uint64_t first);
-/* The owner has a content out of sight that is not here either. */
+/* Lowers the position for a content that is out of sight on the primary and that the replica does not have
+ * either. */
 void reach_out_of_sight(struct reach *r, uint64_t born);
-/* `mine` as it is from now on. `past` and `floor` are the timeline's: no position lies before the end of its
- * owner's first look (M8). Whether something has changed. */
+/* Advances `mine` to the position `r`, and returns true if `mine` has changed. `past` and `floor` describe
+ * the timeline `line`. A position before `floor`, the end of the primary's first scan, is not valid (M8). */
 bool reach_claim(const struct reach *r, const struct lines *past, uint64_t line, uint64_t floor,
                  struct lines *mine);

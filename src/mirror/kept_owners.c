@@ -1,3 +1,4 @@
+/* Writes and reads the record of user and group names on the deleted files that a replica keeps. */
 #include "mirror/kept_owners.h"
 
 #include "base/text.h"
@@ -7,10 +8,10 @@
 #include <string.h>
 #include <sys/xattr.h>
 
-#define RECORD_SIZE 2048 /* the last entries of a very long ACL have no record */
+#define RECORD_SIZE 2048 /* the last entries of a very long ACL do not fit and are not recorded */
 #define KEY_SIZE    16
 #define FD_PATH     32
-#define AMBIGUOUS   ":" /* is not a valid name */
+#define AMBIGUOUS   ":" /* cannot be a valid name */
 
 struct record {
         char text[RECORD_SIZE];
@@ -19,7 +20,7 @@ struct record {
         int error;
 };
 
-/* A symbolic link is open with O_PATH, which fsetxattr() does not accept. */
+/* Returns the /proc path of `fd`. A symbolic link is open with O_PATH, which fsetxattr() does not accept. */
 static const char *path_of(int fd, char path[static FD_PATH])
 {
         text_format(path, FD_PATH, "/proc/self/fd/%d", fd);
@@ -31,7 +32,7 @@ static size_t format_key(const struct identity *i, char key[static KEY_SIZE])
         return text_format(key, KEY_SIZE, "%c %u ", i->is_group ? 'g' : 'u', i->id);
 }
 
-/* Sets the name of `i`. False: the record has no line for that ID. */
+/* Sets the name of `i` from the record. Returns false if the record has no line for that ID. */
 static bool find_line(const char *text, struct identity *i)
 {
         char key[KEY_SIZE];

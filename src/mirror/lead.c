@@ -1,4 +1,5 @@
-/* The owner: looks where something has changed, and lets its receivers know. */
+/* The main loop of the primary role: scans the parts of the tree that have changed, and publishes the changes
+ * to the replicas. */
 #include "mirror/lead.h"
 
 #include "base/text.h"
@@ -16,24 +17,26 @@
 #include <string.h>
 #include <unistd.h>
 
-#define SOON       8       /* ms after which what was put off has held still, and between two looks; */
-#define AT_ONCE    1       /* but so many between those */
-#define BURST      50      /* of the first so many, for most who write are done by then */
-#define CALM       1       /* ms without news, after which nobody writes any more, */
-#define TOGETHER   20      /* or so many altogether */
-#define REST       1000    /* ms until busy files are looked at again */
-#define WHOLE      60000   /* ms at least between looks at everything, */
-#define WHOLE_POLL 1000    /* where nobody tells what changes; */
-#define FILES_A_MS 250     /* that are looked at, and not read; */
-#define SHARE      10      /* and so many times what the last one took, */
-#define SHARE_TOLD 500     /* where all but a little is told; */
-#define LONGEST    1800000 /* but not longer than that: haven-mirror(5) */
-#define YOUNG      60000   /* ms that making a database may take; */
-#define KEEP       100000  /* names of deleted files: who was away longer is told everything */
+/* ms until a postponed file is tried again, and between scans during sustained writing */
+#define SOON       8
+#define AT_ONCE    1       /* ms between scans at the start of a burst of writes */
+#define BURST      50      /* length of that start in ms; most writers have finished by then */
+#define CALM       1       /* ms without a file event after which the changes are published */
+#define TOGETHER   20      /* maximum ms for which changes are collected before they are published */
+#define REST       1000    /* ms between scans of the busy files */
+#define WHOLE      60000   /* minimum ms between full scans */
+#define WHOLE_POLL 1000    /* that minimum if file events are unavailable */
+#define FILES_A_MS 250     /* estimated files per ms for a scan that reads no contents */
+#define SHARE      10      /* pause after a full scan, as a multiple of the scan's duration */
+#define SHARE_TOLD 500     /* that multiple if file events are available */
+#define LONGEST    1800000 /* upper limit in ms of the pause that SHARE_TOLD gives; see haven-mirror(5) */
+#define YOUNG      60000   /* ms that the creation of a database directory may take */
+/* number of deletions to remember; a replica that missed more gets the full listing */
+#define KEEP 100000
 
 #define UPKEEP 200 /* ms between two checks of the files that change continuously */
 
-#define UNKNOWN_AGE UINT32_MAX /* ms, of a change that the first scan finds */
+#define UNKNOWN_AGE UINT32_MAX /* assumed age in ms of a change that the first scan finds */
 
 static int64_t earlier(int64_t a, int64_t b)
 {
@@ -47,7 +50,8 @@ int64_t lead_unpublished(const struct lead *l)
         return earlier(l->unscanned_ms, oldest ? oldest->since_ms : SERVE_NOTHING);
 }
 
-/* M20. `idle`: the next event is noticed at once. Otherwise this thread may be held up while events are waiting. */
+/* Reports the age of the oldest unpublished change to the replicas (M20). `idle` means that the next file
+ * event will be noticed at once. Otherwise this thread may be delayed while events are queued. */
 static void tell_unpublished(struct lead *l, bool idle)
 {
         const struct pending_file *oldest = pending_oldest(&l->look.pending);
@@ -72,6 +76,7 @@ static void read_events(struct lead *l)
                 watch_read(l->m->watch, &l->m->marks);
 }
 
+/* Updates the primary's status for haven-core. */
 static void show(struct lead *l)
 {
         struct mirror_is is = {.reach = {.line = l->look.line, .version = l->look.version},
@@ -90,7 +95,8 @@ static void show(struct lead *l)
         mirror_set(l->m, &is);
 }
 
-/* M6: whatever had left the manifest by that version would have been found since, had it only been moved. */
+/* Declares that nothing is out of sight up to `version` (M6). Any content that had left the manifest by then
+ * would have been found since if it had only been moved. */
 static void see_up_to(struct lead *l, uint64_t version)
 {
         if (version <= l->sight)
@@ -99,17 +105,20 @@ static void see_up_to(struct lead *l, uint64_t version)
         manifest_content_drop(l->m->manifest, CONTENT_LEFT, version);
 }
 
-/* Only a look at everything comes back to what could not be read, and its old name may be gone from the copies by then. */
+/* Schedules an early full scan after a read error. Only a full scan retries an unreadable file, and by then
+ * the replicas may have removed the file's old name. */
 static void look_soon(struct lead *l)
 {
-        int64_t least = l->unscanned_ms == SERVE_NOTHING ? REST : WHOLE; /* a first error may be transient */
+        /* The first error may be transient. */
+        int64_t least = l->unscanned_ms == SERVE_NOTHING ? REST : WHOLE;
         int64_t pause = SHARE * l->took, soon = mirror_now_ms() + (pause > least ? pause : least);
 
         if (!l->among && l->whole_at > soon)
                 l->whole_at = soon;
 }
 
-/* M26: the scans that find the old name of a renamed file deleted (M6) are part of the same transaction. */
+/* Runs the further scans that find the old name of a renamed file deleted (M6). They belong to the same
+ * transaction, so that both names are published together (M26). */
 static void look_for_old_names(struct lead *l)
 {
         struct look *k = &l->look;
@@ -129,7 +138,8 @@ static void look_for_old_names(struct lead *l)
         k->postpones = k->renamed = false;
 }
 
-/* One look at all that was marked by now, or but for what was put off. False: there was nothing. */
+/* Scans all marked paths once, without the postponed ones if `l->quick` is set. Returns false if nothing was
+ * marked. */
 static bool look_once(struct lead *l)
 {
         struct mirror *m = l->m;
@@ -166,9 +176,12 @@ static bool look_once(struct lead *l)
             l->whole_at != 0 && !l->among)
                 see_up_to(l, before);
         if (k->version != before ||
-            l->among) /* with what the whole look has found, or it is told again and again */
+            /* Include the versions that the running full scan has assigned; otherwise they would be sent
+             * repeatedly. */
+            l->among)
                 manifest_set_number(m->manifest, "version", k->version);
-        if (manifest_commit(m->manifest) < 0) { /* what it found is lost, and so out of sight still */
+        /* The scan's results are lost, so the contents that it found are still out of sight. */
+        if (manifest_commit(m->manifest) < 0) {
                 l->whole_at = 0;
                 l->sight = sight;
         }
@@ -186,6 +199,7 @@ static bool look_once(struct lead *l)
         return any;
 }
 
+/* Publishes the committed changes to the replicas. */
 static void tell(struct lead *l)
 {
         if (!l->begun)
@@ -195,7 +209,8 @@ static void tell(struct lead *l)
         l->told = l->look.version;
 }
 
-/* M9: who has had everything since has judged by it all that it had; from now on it has what this owner has told. */
+/* Forgets the missing contents once every replica has caught up completely (M9). Each replica has then
+ * checked all its older files against the list, and has only files that this primary has published. */
 static void lack_no_more(struct lead *l)
 {
         struct manifest *m = l->m->manifest;
@@ -216,7 +231,7 @@ bool lead_look(struct lead *l)
         return any;
 }
 
-/* Between the portions of a whole look what happens meanwhile is looked at, too. */
+/* Scans and publishes current changes between two portions of a full scan. */
 static bool between(void *user)
 {
         struct lead *l = user;
@@ -231,18 +246,21 @@ static bool between(void *user)
         return !atomic_load(&l->m->stop);
 }
 
-/* What no event tells, such as a change through a name that is elsewhere, is rare: to look for it is not to cost more than a
- * small part of a processor, however many files there are. */
+/* Returns the pause before the next full scan. Changes without a file event, such as a write through a hard
+ * link outside the tree, are rare. Looking for them should use only a small share of a processor, however
+ * many files there are. */
 static int64_t pause_after(const struct lead *l)
 {
         int64_t pause = SHARE * l->took, told = SHARE_TOLD * l->took;
 
-        if (!l->m->watch || l->look.errors > 0 || told < pause) /* errors are shown until the next one */
+        /* Errors stay in the status until the next full scan, so use the shorter pause. */
+        if (!l->m->watch || l->look.errors > 0 || told < pause)
                 return pause;
         return told < LONGEST ? told : pause > LONGEST ? pause : LONGEST;
 }
 
-/* Replicas lag until a scan succeeds (M20). A read error may be transient, so the first retry comes soon. */
+/* Returns the pause after a full scan with read errors. Replicas lag until a scan succeeds (M20). A read
+ * error may be transient, so the first retry comes soon. */
 static int64_t pause_after_error(struct lead *l, int64_t pause)
 {
         bool first = l->retry_ms == 0;
@@ -260,12 +278,13 @@ bool lead_look_whole(struct lead *l)
 
         l->look.after_ms = since;
         l->look.files = 0;
-        read_events(l); /* M3: what is marked from now on is looked at after this */
+        read_events(l); /* Paths that are marked from here on are scanned after this full scan (M3). */
         l->whole_at = INT64_MAX;
         l->look.errors = l->look.put_off = 0;
         l->among = true;
         bool scanned = look_whole(&l->look, between, l);
-        bool whole = scanned && l->whole_at != 0; /* else events were lost meanwhile, or what a look found */
+        /* `whole_at` is 0 if file events or the results of a scan were lost in the meantime. */
+        bool whole = scanned && l->whole_at != 0;
         l->among = false;
         text_copy(l->unread, sizeof(l->unread), l->look.errors > 0 ? l->look.why : "");
         manifest_begin(m->manifest);
@@ -291,7 +310,8 @@ bool lead_look_whole(struct lead *l)
                 l->unscanned_ms = m->watch && whole ? SERVE_NOTHING : began;
         int64_t now = mirror_now_ms(), each = (int64_t)l->look.files / FILES_A_MS;
         l->took = now - began;
-        if (!l->begun && l->took > each) /* it has read them all, and no later one does */
+        /* The first scan reads all contents, which later scans do not, so use an estimate. */
+        if (!l->begun && l->took > each)
                 l->took = each;
         int64_t pause = pause_after(l), least = !whole ? REST : m->watch ? WHOLE : WHOLE_POLL;
         if (l->look.errors > 0)
@@ -311,7 +331,8 @@ static void tend_busy_files(struct lead *l)
         snapshot_sweep(&l->look);
 }
 
-/* M8: nobody is answered before everything was seen, without an error and with nothing put off. */
+/* Performs the first scan. No replica is served until the whole tree has been read, without errors and
+ * without postponed files (M8). */
 static bool look_first(struct lead *l)
 {
         struct mirror *m = l->m;
@@ -330,7 +351,8 @@ static bool look_first(struct lead *l)
                 }
                 if (whole && !marks_any(&l->look.again) && !l->look.put_off)
                         break;
-                if (atomic_load(&m->finish)) /* what cannot be read must not keep the group here */
+                /* An unreadable file must not prevent the group from leaving this node. */
+                if (atomic_load(&m->finish))
                         return false;
                 mirror_wait(m, REST);
         }
@@ -351,7 +373,8 @@ void lead_recover(struct mirror *m)
         pthread_mutex_unlock(&m->lock);
 }
 
-/* M14: of what the node held back for the former owner nobody will say any more where it went. */
+/* Quarantines the files that this node held back as a replica, because the former primary can no longer
+ * report where they went (M14). */
 static void put_aside(struct lead *l)
 {
         struct copy c = {.tree = &l->m->tree, .manifest = l->m->manifest};
@@ -391,7 +414,8 @@ int lead_open(struct lead *l)
         account_publish_rebuilt(m, &l->past);
         manifest_content_found(m->manifest);
         manifest_forget_gone(m->manifest, l->look.line);
-        if (!l->before) /* else it is one run, of which a power cut may yet take back a part */
+        /* A continued timeline belongs to the same run, of which a power failure may still undo a part. */
+        if (!l->before)
                 manifest_names_age(m->manifest);
         manifest_content_drop(m->manifest, CONTENT_LEFT, INT64_MAX);
         manifest_content_drop(m->manifest, CONTENT_REPLACING, INT64_MAX);
@@ -418,7 +442,7 @@ bool lead_end_timeline_if_needed(struct lead *l)
         serve_end(
                 l->m->serve,
                 "is restarting replication, because a damaged file was changed; this replica reconnects automatically");
-        busy_wake(l->m->busy); /* the first scan must read the file */
+        busy_wake(l->m->busy); /* The first scan must read the file. */
         l->begun = false;
         return true;
 }
@@ -456,7 +480,7 @@ void lead_end(struct lead *l)
 
         serve_end(m->serve, "has stopped sending files; this replica reconnects automatically");
         snapshot_forget_all(&l->look);
-        marks_move(&l->look.again, &m->marks); /* for whoever looks next */
+        marks_move(&l->look.again, &m->marks); /* Leave the marks for the next role's scans. */
         marks_move(&l->look.resting, &m->marks);
         pending_clear(&l->look.pending);
         growth_forget();
@@ -464,8 +488,9 @@ void lead_end(struct lead *l)
         m->looked = l->begun && m->watch && l->whole_at != 0;
 }
 
-/* One look, at least `AT_ONCE` after the last one. Who writes for long costs fewer of them. False: another directory has taken the
- * place of this one, and whoever removes that now deletes nothing. What is missing is told by the second look after it went. */
+/* Runs one scan, at least AT_ONCE ms after the previous one, and less often during sustained writing. Returns
+ * false without scanning if another directory has replaced the tree, so that removing the old directory
+ * publishes no deletions. A deletion is published only by the second scan after the name has disappeared. */
 static bool look_in_turn(struct lead *l)
 {
         instant now = instant_now();
@@ -488,8 +513,9 @@ static bool look_in_turn(struct lead *l)
         return true;
 }
 
-/* Who writes a hundred files is not done after the first one, and what is told together costs the others one wait for the
- * disk. They are looked at meanwhile, so that the last one has none before it. */
+/* Scans until the writes pause, and then publishes all changes together. A program that writes many files is
+ * not done after the first, and a replica needs only one disk sync for changes that are published together.
+ * The files are scanned as they appear, so that the last one does not wait behind the others. */
 static void look_and_tell(struct lead *l)
 {
         struct mirror *m = l->m;
@@ -519,7 +545,7 @@ static void wait_for_events(struct lead *l)
         tell_unpublished(l, false);
 }
 
-/* One round. False: its part is over. */
+/* Runs one iteration of the primary's loop. Returns false when the role has ended. */
 static bool go_on(struct lead *l)
 {
         struct mirror *m = l->m;
@@ -538,10 +564,11 @@ static bool go_on(struct lead *l)
                 return true;
         if (atomic_load(&m->finish)) {
                 lead_finish(l);
-                show(l); /* a restart on this node is judged by this position */
+                show(l); /* A restart on this node is evaluated against this position. */
                 return false;
         }
-        if (serve_heard(m->serve) > l->look.line) { /* a split has healed, and this side goes on */
+        /* A replica knows a newer timeline: a split brain has healed, and this node remains the primary. */
+        if (serve_heard(m->serve) > l->look.line) {
                 serve_end(
                         m->serve,
                         "is restarting replication after a split brain; this replica reconnects automatically");

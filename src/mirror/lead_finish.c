@@ -1,13 +1,14 @@
-/* The orderly end of a primary: it publishes its last changes and waits for the replicas (M21). */
+/* Shuts down the primary role in an orderly way: publishes the last changes and waits for the replicas
+ * (M21). */
 #include "mirror/lead.h"
 
-#define PASSES    200  /* scans at most, because programs outside the group may continue to write */
-#define PAUSE     8    /* ms between two of them */
+#define PASSES    200  /* maximum number of scans, because programs outside the group may keep writing */
+#define PAUSE     8    /* ms between two of these scans */
 #define SLICE     50   /* ms between two scans while the replicas catch up */
 #define RECONNECT 2000 /* ms that a replica may need to connect to a new timeline */
 
-/* Whether every change that was made before the call is published. Events do not report all changes, so a switchover scans
- * everything. A restart or a failover does not wait for that. */
+/* Returns true once every change that was made before the call is published. File events do not report all
+ * changes, so a switchover scans the whole tree. A restart or a failover does not wait for a full scan. */
 static bool publish_all(struct lead *l)
 {
         struct mirror *m = l->m;
@@ -36,7 +37,8 @@ static bool publish_all(struct lead *l)
         return lead_unpublished(l) >= began;
 }
 
-/* Every connected replica gets `settle_ms`. A node that is named as the next primary gets as long as its transfer makes progress. */
+/* Returns true while the primary should keep waiting. Every connected replica gets `settle_ms` to catch up. A
+ * node that is named as the next primary gets as long as its transfer makes progress. */
 static bool keeps_waiting(const struct lead *l, const struct serve_settled *s, int64_t began)
 {
         int64_t now = mirror_now_ms(), timeout = atomic_load(&l->m->settle_ms);
@@ -56,7 +58,9 @@ void lead_finish(struct lead *l)
         struct serve_settled s = serve_settle(m->serve, version, sight, 0);
 
         while (keeps_waiting(l, &s, began) && !atomic_load(&m->stop) && tree_is_there(&m->tree)) {
-                lead_look(l); /* a file that has changed again can be fetched only in its new version */
+                /* Keep scanning, because a file that has changed again can be fetched only in its new
+                 * version. */
+                lead_look(l);
                 int64_t active_ms = s.heir_active_ms;
                 s = serve_settle(m->serve, version, sight, SLICE);
                 if (s.heir_active_ms < active_ms)
@@ -67,5 +71,5 @@ void lead_finish(struct lead *l)
                                                .heir = complete && s.heir,
                                                .all = complete && s.all};
         if (!m->handover.heir)
-                lead_sync(l); /* this node has the only copy of the last changes */
+                lead_sync(l); /* This node has the only copy of the last changes. */
 }

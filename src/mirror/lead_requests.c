@@ -1,18 +1,19 @@
+/* Queues the scan and publish requests of other threads, and executes them in the primary's thread (M31). */
 #include "mirror/lead_requests.h"
 
 #include "base/text.h"
 
 #include <unistd.h>
 
-#define DELETION_SCANS 3    /* after which a name that has disappeared is published as deleted (M6) */
-#define RETRY_MS       1000 /* between two complete scans that fail, at least */
-#define RETRY_SHARE    10   /* or so many times the duration of one */
+#define DELETION_SCANS 3    /* scans after which a name that has disappeared is published as deleted (M6) */
+#define RETRY_MS       1000 /* minimum pause after a failed full scan */
+#define RETRY_SHARE    10   /* that pause as a multiple of the scan's duration, if that is longer */
 
 static struct {
         pthread_mutex_t lock;
         struct marks marks;
         struct lead_request *first;
-        int64_t retry_ms; /* belongs to the primary's thread */
+        int64_t retry_ms; /* used only by the primary's thread */
 } requests = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 void lead_request_scan(struct mirror *m, const char *dir, const char *name)
@@ -58,10 +59,11 @@ void lead_request_end(struct lead_request *r)
         pthread_mutex_unlock(&requests.lock);
 }
 
-/* Events do not report all changes (M3), so the whole directory is scanned. Returns the start of the scan, or 0 if that has failed. */
+/* Scans the whole tree, because file events do not report all changes (M3). Returns the start time of the
+ * scan, or 0 if it failed. */
 static int64_t scan_everything(struct lead *l)
 {
-        usleep(1000); /* the scan must begin in a later millisecond than the request */
+        usleep(1000); /* The scan must begin in a later millisecond than the request. */
         int64_t began = mirror_now_ms();
 
         l->look.awaited = true;

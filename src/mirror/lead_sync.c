@@ -1,4 +1,5 @@
-/* The primary's durable position, and what it must know about that position after a power failure (M7, M22). */
+/* Syncs the primary's tree and manifest periodically, and records what the node must know about its position
+ * after a power failure (M7, M22). */
 #include "mirror/lead.h"
 
 #define SYNC       30000 /* ms between two syncs of the file system */
@@ -33,7 +34,7 @@ void lead_sync_when_due(struct lead *l)
 
         if (unpublished != l->unpublished && record(l, "unpublished", unpublished) == 0)
                 l->unpublished = unpublished;
-        /* after a power failure, a replica that lags must not appear to be ahead of this node */
+        /* After a power failure, a lagging replica must not appear to be ahead of this node. */
         bool lagging = unpublished || (shared && best.level_ms < now - LAGGING);
         if (now >= l->sync_at || (lagging && now >= l->synced_ms + LAGGING)) {
                 lead_sync(l);

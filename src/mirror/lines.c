@@ -1,3 +1,4 @@
+/* Implements the operations on the timeline history of a tree, and its encoding. */
 #include "mirror/lines.h"
 
 #include <assert.h>

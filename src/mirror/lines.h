@@ -1,8 +1,9 @@
-/* lines.h - what a copy of a tree contains: the timelines that led to it, each up to a version.
+/* The change history of a tree: the timelines that led to it, each up to a version. The functions have no
+ * side effects.
  *
- * A *timeline* is one unbroken run of one owner; a *version* grows with each new content in it. Of timelines
- * that begin later the number is higher. "Contains (t, v)" says: every content of t up to v is here, or a
- * newer one has replaced it. Pure. */
+ * A timeline ("line" in identifiers) is one uninterrupted run of one primary. A timeline that begins later
+ * has a higher number. The version increases with each new content in the timeline. A tree "contains" (t, v)
+ * if it has every content of timeline t up to version v, or a newer content that replaced it. */
 #pragma once
 
 #include "base/bytes.h"
@@ -11,37 +12,42 @@
 #include <stddef.h>
 #include <stdint.h>
 
+/* A version within a timeline. */
 struct stamp {
-        uint64_t line; /* 0: of no timeline, so nobody contains it */
+        uint64_t line; /* 0 for a local change, which no history contains */
         uint64_t version;
 };
 
-/* The version of what an owner had told, and has left alone since: of that timeline alone, and older than all that it will tell of
- * that name. No other one contains it, for nobody has what it has become. */
+/* The version of a file that a primary published and then stopped replicating (ITEM_LEFT). The file belongs
+ * to that timeline only, and is older than anything that this primary later publishes under the name. No
+ * other timeline contains it, because no other node has the file's later state. */
 #define STAMP_LEFT INT64_MAX
 
 #define LINES_MAX 64
 
-/* In the order of their numbers. Who has had more forgets the oldest: what is of those counts as surplus. */
+/* A history, sorted by timeline number. Beyond LINES_MAX, the oldest timeline is dropped, and its files then
+ * count as changes that the primary does not know. */
 struct lines {
         size_t count;
         struct stamp at[LINES_MAX];
 };
 
 bool lines_contain(const struct lines *l, struct stamp s);
-/* The newest, {0} if there is none: where two copies stand is compared by it (M19). */
+/* Returns the newest timeline with its version, or {0}. This is the position by which replicas are compared
+ * (M19). */
 struct stamp lines_newest(const struct lines *l);
-/* Below zero: `a` is less far than `b`. */
+/* Returns a negative value, 0 or a positive value if `a` is older than, equal to or newer than `b`. */
 int stamp_compare(struct stamp a, struct stamp b);
-/* From now on `s` is contained up to its version, and no further. */
+/* Makes `l` contain the timeline of `s` up to exactly the version of `s`. */
 void lines_set(struct lines *l, struct stamp s);
-/* What is left of `l` once its copy follows a timeline that contains `other` (M18). */
+/* Reduces `l` to its intersection with `other`. Used when a replica switches to a timeline whose history is
+ * `other` (M18). */
 void lines_cut(struct lines *l, const struct lines *other);
-/* The number of a timeline that begins after all that are known, and after `heard`. `random` keeps two apart
- * that begin at once on both sides of a split. */
+/* Returns the number for a new timeline, which is higher than all timelines in `l` and than `heard`. `random`
+ * distinguishes two timelines that begin simultaneously during a split brain. */
 uint64_t lines_begin(const struct lines *l, uint64_t heard, uint16_t random);
 
 #define LINES_BYTES (2 + LINES_MAX * 16)
 void lines_put(struct writer *w, const struct lines *l);
-/* Fails the reader when they are not in order. */
+/* Decodes a history. The reader fails if there are too many timelines or they are out of order. */
 void lines_get(struct reader *r, struct lines *ret_lines);

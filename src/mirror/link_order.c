@@ -1,3 +1,4 @@
+/* Reorders the symbolic links in a replica's batch, so that each link follows its target (M15). */
 #include "mirror/link_order.h"
 
 #include "base/text.h"
@@ -8,7 +9,7 @@
 
 struct target {
         char *path;
-        int64_t newest; /* the highest order of a wanted file at or below the path */
+        int64_t newest; /* the highest `order` of a wanted file at or below the path */
 };
 
 struct link {
@@ -29,7 +30,8 @@ static int by_path(const void *a, const void *b)
         return strcmp(((const struct target *)a)->path, ((const struct target *)b)->path);
 }
 
-/* Resolves the target without following other links. False: it is outside of the tree. */
+/* Resolves the link's target without following other links. Returns false if the target is not below the root
+ * of the tree. */
 static bool resolve(const char *root, const struct wanted *w, char path[static 2 * ITEM_PATH])
 {
         char target[ITEM_PATH], *rest = target;

@@ -1,7 +1,9 @@
-/* link_order.h - M15: a symbolic link is created after the files that it leads to, even if those were changed later. */
+/* Ensures that a replica creates a symbolic link after the files that it points to, even if those were
+ * changed later (M15). */
 #pragma once
 
 #include "mirror/manifest.h"
 
-/* Moves each wanted link behind the wanted files at or below its target. `root` is the path of the tree. Inside of a transaction. */
+/* Reorders each wanted link to come after the wanted files at or below its target. `root` is the path of the
+ * tree. Must be called in a transaction. */
 void link_order(struct manifest *m, const char *root);

@@ -1,3 +1,4 @@
+/* Recognizes hard links and moved files during a scan, so that their content need not be read again (M5). */
 #include "mirror/links.h"
 
 #include "mirror/attributes.h"
@@ -7,7 +8,7 @@ struct links {
         struct look *look;
         int64_t ctime;
         uint64_t shared;
-        bool moved; /* `is` is the content of another name of the file, told and unchanged */
+        bool moved; /* `is` holds the recorded item of another name of the unchanged file */
         struct item is;
 };
 
@@ -37,7 +38,8 @@ static bool mark_stale(void *user, const char *dir, const struct row *r)
         return true;
 }
 
-/* A file need not be read if it is recorded in its present state under another name, as after its directory was moved. */
+/* Looks up the file's other names in the manifest. A file need not be read if it is recorded in its present
+ * state under another name, for example after its directory was moved. */
 static void see_links(struct look *l, const struct stat *st, struct links *ret_links)
 {
         *ret_links = (struct links){.look = l, .ctime = item_time(&st->st_ctim)};
@@ -67,7 +69,8 @@ enum content_read links_read_file(struct look *l, int fd, const char *dir, const
         } else {
                 item_done(&links.is);
                 r = content_of(l, fd, dir, name, st->st_ino, i, ret_ctime);
-                /* M5: the other names have changed, too. Only the first name to be read marks them, once the file is at rest. */
+                /* The other names have changed too (M5). Only the first name to be read marks them, once the
+                 * file has stopped changing. */
                 if (r == CONTENT_READ && *ret_ctime != 0)
                         manifest_with_inode(l->manifest, st->st_ino, mark_stale, &links);
         }

@@ -1,3 +1,5 @@
+/* Answers `haven mirror list` from the backlog. On the primary, it also lists the changes that the replicas
+ * have not confirmed. */
 #include "mirror/list.h"
 
 #include "base/text.h"
@@ -8,16 +10,17 @@
 #include <fcntl.h>
 #include <string.h>
 
-#define UNCONFIRMED_MAX 10000 /* changes that are listed for one replica */
+#define UNCONFIRMED_MAX 10000 /* maximum number of changes listed for one replica */
 
 struct listing {
         struct mirror_request *request;
         struct tree tree;
-        const char *replica; /* whose unconfirmed changes are being listed, */
-        size_t count;        /* and how many have been */
+        const char *replica; /* the replica whose unconfirmed changes are being listed */
+        size_t count;        /* number of changes listed for that replica */
 };
 
-/* A scan does not visit the entries below a directory that was moved away, so those are checked here. */
+/* Returns true if the path no longer exists. A scan does not visit the entries below a directory that was
+ * moved away, so their backlog entries can be stale. */
 static bool has_disappeared(const struct tree *t, const char *path)
 {
         struct stat st;
@@ -84,7 +87,8 @@ static void send_changes(struct listing *l, uint64_t after)
                              strerror(-error));
 }
 
-/* A node lists the changes that it has tried to apply. Only the primary knows those that have not been confirmed. */
+/* Lists the changes that each replica has not confirmed. A replica can list only the changes that it has
+ * tried to apply; only the primary knows the others. */
 static void send_unconfirmed(struct listing *l)
 {
         struct replica replica[REPLICAS_MAX];

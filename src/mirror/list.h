@@ -1,4 +1,5 @@
-/* list.h - the operation `list`: the paths that are pending, failed or skipped on this node. */
+/* The handler of the request `list` (request.h), which reports the paths that are pending, failed or skipped
+ * on this node. */
 #pragma once
 
 #include "mirror/request.h"

@@ -1,3 +1,4 @@
+/* Reads and sorts the names in a directory, omitting those that tree_passes_over() excludes. */
 #include "mirror/listing.h"
 
 #include "mirror/tree.h"

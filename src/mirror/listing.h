@@ -1,4 +1,4 @@
-/* listing.h - the sorted names in one directory of a mirrored tree. */
+/* Reads the sorted names in one directory of a mirrored tree. */
 #pragma once
 
 #include <stddef.h>
@@ -8,6 +8,7 @@ struct listing {
         char **name;
 };
 
-/* `fd` is the directory `dir`. 0, or a negative errno: then nothing is known about its contents (M2). */
+/* Lists the directory `dir`, which is open as `fd`. Returns 0 or a negative errno. After an error, the caller
+ * must not treat the directory as empty (M2). */
 int listing_read(int fd, const char *dir, struct listing *ret_listing);
 void listing_free(struct listing *n);

@@ -1,3 +1,4 @@
+/* Reconstructs an overlong directory path by walking up to an ancestor whose path /proc can report. */
 #include "mirror/long_path.h"
 
 #include "base/text.h"
@@ -8,7 +9,8 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Takes over `parent`, whose path has `n` bytes. */
+/* Appends the name of `child` to the `n`-byte path of `parent`, and closes `parent`. Returns the new length,
+ * or 0. */
 static size_t append_name(int parent, int child, char path[static LONG_PATH], size_t n)
 {
         struct stat st;

@@ -1,3 +1,4 @@
+/* Scans a tree and records the differences in its manifest, on the primary and on replicas (M2 to M6). */
 #include "mirror/look.h"
 
 #include "base/text.h"
@@ -22,28 +23,30 @@
 #include <time.h>
 #include <unistd.h>
 
-#define PORTION 50000000LL /* ns that a whole look works before others may */
-#define AHEAD   64 /* new files that the disk has to fetch at once: each for itself takes it as long */
+#define PORTION 50000000LL /* ns for which a full scan runs before it lets other work proceed */
+#define AHEAD   64         /* number of new files to read ahead; the disk fetches many about as fast as one */
 
 static bool is_stopped(const struct look *l)
 {
         return l->stop && atomic_load(l->stop);
 }
 
-/* --- what has changed --- */
+/* --- Recording changes --- */
 
 static bool is_old(const struct look *l, const struct row *r)
 {
         return r->stamp.line != l->line;
 }
 
-/* Not by a look of this run: its first version is what it has found in the manifest. */
+/* Returns true if no scan of the current timeline wrote the row. Version 1 marks the rows that the timeline
+ * found in the manifest. */
 static bool is_inherited(const struct look *l, const struct row *r)
 {
         return is_old(l, r) || r->stamp.version == 1;
 }
 
-/* Logs are written also while no owner looks: all that they were is there still. */
+/* Returns true if the file still begins with its recorded content. A log also grows while no primary is
+ * scanning, and nothing is lost in that case. */
 static bool has_grown(struct look *l, const char *dir, const struct row *r)
 {
         int fd = tree_directory(l->tree, dir);
@@ -54,7 +57,9 @@ static bool has_grown(struct look *l, const char *dir, const struct row *r)
         return grown;
 }
 
-/* The content may be on its way to another name, which this look has not seen yet (M6). */
+/* Records that a content has left its name. On the primary, the content is out of sight, because it may have
+ * moved to a name that this scan has not seen yet (M6). A content that was lost is recorded as missing
+ * (M9). */
 static void leave(struct look *l, const char *dir, const struct row *r)
 {
         struct content c = {.version = l->version, .born = is_old(l, r) ? 0 : r->born};
@@ -78,21 +83,23 @@ static bool mark_again(void *user, const char *dir, const struct row *r)
         return true;
 }
 
-/* The file itself is no more at that name. */
+/* Records that the file (inode) no longer has this name. */
 static void part(struct look *l, const char *dir, const struct row *r)
 {
         if (!item_is_file(&r->is))
                 return;
         if (l->line)
                 names_part(l, dir, r);
-        /* who has written through a name and removed it has changed the other ones, of which no event tells */
+        /* A write through the removed name has also changed the other hard links, for which there is no file
+         * event. */
         if (r->is.shared)
                 marks_add_inode(&l->parted, r->inode);
 }
 
 static void drop(struct look *l, const char *dir, struct row *r);
 
-/* Without `told` they are nobody's business any more, and stay where others have them. */
+/* Removes the rows below a directory. If `told` is false, no deletions are published, so the replicas keep
+ * their files. */
 static void drop_below(struct look *l, const char *dir, const char *name, bool told)
 {
         char path[ITEM_PATH];
@@ -113,7 +120,7 @@ static void drop_below(struct look *l, const char *dir, const char *name, bool t
         rows_free(&rows);
 }
 
-/* What is said to be not mirrored has changed. */
+/* Clears the reports that the path is not replicated, because the path has changed. */
 static void forget_left(struct look *l, const char *dir, const char *name)
 {
         char path[ITEM_PATH];
@@ -150,8 +157,9 @@ static void drop(struct look *l, const char *dir, struct row *r)
         manifest_put(l->manifest, dir, r);
 }
 
-/* M6: told as deleted by the next look only, for it may have been moved. If it was moved and its change is withheld
- * (screen.h), the deletion waits for the next timeline, too. */
+/* Handles a name that has disappeared. Only the next scan publishes the deletion, because the file may have
+ * been moved (M6). If the file was moved and its change is withheld (screen.h), the deletion also waits for
+ * the next timeline. */
 static void vanish(struct look *l, const char *dir, struct row *r)
 {
         if (r->missing)
@@ -165,7 +173,7 @@ static void vanish(struct look *l, const char *dir, struct row *r)
         marks_add_name(&l->again, dir, r->name);
 }
 
-/* Takes over the item. */
+/* Records a new or changed entry in the manifest, and releases `is`. */
 static void change(struct look *l, const char *dir, const char *name, const struct row *old, struct item *is,
                    const struct stat *st, int64_t ctime)
 {
@@ -195,7 +203,7 @@ static void change(struct look *l, const char *dir, const char *name, const stru
         item_done(is);
 }
 
-/* --- one name --- */
+/* --- Scanning one name --- */
 
 static enum content_read see_link_target(int fd, const char *name, struct item *i)
 {
@@ -233,7 +241,9 @@ static void say_unreadable(struct look *l, const char *dir, const char *name)
         backlog_set(BACKLOG_SCAN, dir, name, BACKLOG_FAILED, "cannot be read: %s", why);
 }
 
-/* What is there now, with the time of it; 0: it may still change without showing it. */
+/* Reads the current state of an entry. `*ret_ctime` is the ctime for which the item is valid, or 0 if the
+ * entry may still change without a new ctime. A symbolic link also gets its ctime, which determines the order
+ * in which replicas apply it (M15). */
 static enum content_read see(struct look *l, int fd, const char *dir, const char *name, const struct stat *st,
                              struct item *ret_item, int64_t *ret_ctime)
 {
@@ -277,7 +287,7 @@ static enum content_read see(struct look *l, int fd, const char *dir, const char
         return r;
 }
 
-/* As see(), without publishing damage (M27). */
+/* Works like see(), but prevents damaged content from being published (M27). */
 static enum content_read see_screened(struct look *l, int fd, const char *dir, const char *name,
                                       const struct row *old, const struct stat *st, struct item *ret_item,
                                       int64_t *ret_ctime)
@@ -299,14 +309,16 @@ static bool is_unchanged(const struct row *r, const struct stat *st)
                S_ISREG(st->st_mode) && r->is.kind == ITEM_FILE && r->is.size == (uint64_t)st->st_size;
 }
 
-/* One that took the place of another directory has other files in it, and no event tells of them. */
+/* Returns true if the directory is new at this name. A directory that has replaced another one contains
+ * different files, for which there are no file events. */
 static bool is_new_here(const struct row *old, const struct stat *st)
 {
         return S_ISDIR(st->st_mode) &&
                (!old || old->is.kind != ITEM_DIRECTORY || old->missing || old->inode != st->st_ino);
 }
 
-/* What was told of a database while it was made is told as deleted before that is left alone: else the copies would keep it. */
+/* Publishes the files of a newly created database directory as deleted before the directory is skipped.
+ * Otherwise the replicas would keep the files that were published during its creation. */
 static bool take_back(struct look *l, const char *dir, const char *name, const struct row *old)
 {
         char path[ITEM_PATH];
@@ -325,7 +337,7 @@ static void cannot_stat(struct look *l, const char *dir, const char *name)
         l->errors++;
 }
 
-/* M20: the file has a change that is not published by this scan. */
+/* Records that the file has a change that this scan does not publish (M20). */
 static void defer(struct look *l, const char *dir, const char *name, enum pending_kind kind)
 {
         if (l->line && !pending_add(&l->pending, dir, name, kind, l->after_ms))
@@ -335,7 +347,8 @@ static void defer(struct look *l, const char *dir, const char *name, enum pendin
                             "is being written, and the primary has not read its latest changes yet");
 }
 
-/* A file that is open for writing has no recorded ctime, and may nevertheless be as it was published. */
+/* Returns true if the file may differ from its row. A file that is open for writing has no recorded ctime,
+ * but may still have its published content. */
 static bool has_changed(const struct row *r, const struct stat *st)
 {
         return r->ctime != 0 || r->is.size != (uint64_t)st->st_size || r->is.mtime != item_time(&st->st_mtim);
@@ -350,7 +363,8 @@ static void review_attributes(struct look *l, int fd, const char *dir, const cha
                 change(l, dir, name, old, &is, st, old->ctime);
 }
 
-/* On a replica, some properties stay as the primary has published them. Adding an entry changes the time of a directory. */
+/* Keeps some properties on a replica as the primary has published them. For example, adding an entry changes
+ * a directory's mtime. */
 static void keep_published(const struct item *published, struct item *is)
 {
         is->shared = published->shared;
@@ -360,7 +374,8 @@ static void keep_published(const struct item *published, struct item *is)
 
 static bool compare_name(struct look *l, int fd, const char *dir, const char *name);
 
-/* `old` is what the manifest has of the name; NULL: nothing. True: it is a directory that is new here. */
+/* Compares one entry with its row `old`, which is NULL if there is none. Returns true for a new directory,
+ * whose contents must be scanned. */
 static bool compare(struct look *l, int fd, const char *dir, const char *name, struct row *old)
 {
         char database[ITEM_NAME];
@@ -386,12 +401,12 @@ static bool compare(struct look *l, int fd, const char *dir, const char *name, s
                 return false;
         }
         if (exclude_has(l->exclude, dir, name, S_ISDIR(st.st_mode))) {
-                if (old) /* it was of another type, which the pattern does not match */
+                if (old) /* The old entry had another type, which the pattern did not match. */
                         vanish(l, dir, old);
                 return false;
         }
         if (old && old->is.kind == ITEM_LEFT && !l->line && old->stamp.line)
-                return false; /* by the owner's word */
+                return false; /* The primary does not replicate this path. */
         if (old && (is_unchanged(old, &st) || old->missing)) {
                 if (old->missing)
                         manifest_found(l->manifest, dir, name, old->inode, old->ctime);
@@ -401,7 +416,8 @@ static bool compare(struct look *l, int fd, const char *dir, const char *name, s
                 }
         }
         clock_gettime(CLOCK_MONOTONIC, &now);
-        /* another file that was moved there has to be seen: its content may be nowhere else (M6) */
+        /* Only the same inode may rest. Another file that was moved here must be read, because its content
+         * may exist nowhere else (M6). */
         bool runs = old && old->is.kind == ITEM_LEFT && old->is.size == ITEM_LEFT_FILE;
         if (old && (old->is.kind == ITEM_FILE || runs) && old->inode == st.st_ino &&
             busy_rests(l->busy, dir, name, item_time(&now))) {
@@ -415,7 +431,7 @@ static bool compare(struct look *l, int fd, const char *dir, const char *name, s
         switch (see_screened(l, fd, dir, name, old, &st, &is, &ctime)) {
         case CONTENT_FOREIGN:
                 marks_add_name(&l->resting, dir, name);
-                break; /* its end may be told of another name */
+                break; /* Poll the image, because the event for its closing may carry another name. */
         case CONTENT_READ: break;
         case CONTENT_ERROR: l->errors++; return false;
         case CONTENT_LATER: defer(l, dir, name, PENDING_AGAIN); __attribute__((fallthrough));
@@ -457,12 +473,12 @@ static bool compare_name(struct look *l, int fd, const char *dir, const char *na
         return is_new;
 }
 
-/* --- one directory --- */
+/* --- Scanning one directory --- */
 
 static void cannot_visit(struct look *l, const char *dir, int error)
 {
         if (error == -ENOENT || error == -ENOTDIR || error == -ELOOP) {
-                look_mark_directory(l, dir); /* it is no more: the one above knows since when */
+                look_mark_directory(l, dir); /* The directory is gone; the scan of its parent records that. */
                 return;
         }
         text_format(l->why, sizeof(l->why), "%s cannot be read: %s", dir[0] ? dir : l->tree->path,
@@ -471,7 +487,7 @@ static void cannot_visit(struct look *l, const char *dir, int error)
         l->errors++;
 }
 
-/* Before the file `i` is read, in a directory of which nothing is known yet. */
+/* Starts readahead before file `i` is read, in a directory that has no rows yet. */
 static void fetch(int fd, const struct listing *n, size_t i)
 {
         if (i == 0)
@@ -481,7 +497,7 @@ static void fetch(int fd, const struct listing *n, size_t i)
                 content_fetch(fd, n->name[i + AHEAD]);
 }
 
-/* Directories to go on with are added to `below`: those that are new, or `all`. */
+/* Scans a directory. Adds its new subdirectories to `below`, or all of them if `all` is set. */
 static void visit(struct look *l, const char *dir, bool all, struct marks *below)
 {
         char path[ITEM_PATH];
@@ -496,7 +512,8 @@ static void visit(struct look *l, const char *dir, bool all, struct marks *below
                 cannot_visit(l, dir, error);
                 return;
         }
-        if (dir[0] && foreign_is_database(fd, ".")) { /* since this look began */
+        /* The directory has become a database since this scan began. */
+        if (dir[0] && foreign_is_database(fd, ".")) {
                 look_mark_directory(l, dir);
                 listing_free(&names);
                 close(fd);
@@ -525,7 +542,7 @@ static void visit(struct look *l, const char *dir, bool all, struct marks *below
         close(fd);
 }
 
-/* Only what stands at some names of it: those of the first `count` marks. */
+/* Scans only the names in the first `count` marks, which all belong to one directory. */
 static void visit_names(struct look *l, char *const *mark, size_t count, struct marks *below)
 {
         const char *dir = mark[0];
@@ -545,13 +562,13 @@ static void visit_names(struct look *l, char *const *mark, size_t count, struct 
         close(fd);
 }
 
-/* The last one of them; the caller frees it. */
+/* Removes and returns the last mark, which the caller must free. */
 static char *pop(struct marks *m)
 {
         return m->count > 0 ? m->dir[--m->count] : NULL;
 }
 
-/* At the first `count` marks, which are of one directory. */
+/* Scans the first `count` marks, which all belong to one directory. */
 static void look_at(struct look *l, char *const *mark, size_t count, char verified[static ITEM_PATH])
 {
         struct marks below = {0};
@@ -575,7 +592,8 @@ static void look_at(struct look *l, char *const *mark, size_t count, char verifi
         marks_clear(&below);
 }
 
-/* Once for each file, however many of its names are gone. */
+/* Marks the remaining names of the files that have lost a hard link. This is done once per file, however many
+ * of its names are gone. */
 static void mark_remaining_names(struct look *l)
 {
         marks_sort(&l->parted);
@@ -631,7 +649,8 @@ bool look_whole(struct look *l, bool (*between)(void *user), void *user)
                 manifest_begin(l->manifest);
                 do {
                         char *dir = pop(&left);
-                        if (!look_is_skipped(l, dir)) /* a database since this look began */
+                        /* The directory may have become a database since this scan began. */
+                        if (!look_is_skipped(l, dir))
                                 visit(l, dir, true, &left);
                         free(dir);
                 } while (left.count > 0 && clock_now() < until);

@@ -1,7 +1,8 @@
-/* look.h - compares a tree with its manifest: the truth about what has changed (M2 to M6).
+/* The scan ("look" in identifiers), which compares a tree with its manifest. Scans alone determine what has
+ * changed (M2 to M6).
  *
- * The owner's look gives each new content a version, which is thereby told. Another node's look finds what
- * somebody has changed there by hand: it belongs to no timeline. */
+ * On the primary, a scan assigns a version to each change, which publishes it. On a replica, a scan finds
+ * local changes, which belong to no timeline. */
 #pragma once
 
 #include "mirror/busy.h"
@@ -17,20 +18,20 @@ struct look {
         const struct tree *tree;
         struct manifest *manifest;
         struct hash *hash;
-        struct watch *watch;     /* of the primary; may be NULL */
+        struct watch *watch;     /* the primary's source of file events; may be NULL */
         struct marks *events;    /* with `watch`: receives the events that are read during a scan */
-        const atomic_bool *stop; /* ends it soon; NULL: nothing does */
-        uint64_t line;           /* whose versions are given; 0: not the owner */
-        uint64_t version;        /* the newest given */
-        bool inherits;           /* what differs from the manifest should be here and is not (M9) */
-        bool awaited;            /* nobody is answered before its end (M8) */
-        bool opening;            /* the first scan of a timeline is running */
-        bool needs_timeline;     /* a change is withheld until the next timeline begins (screen.h) */
-        bool renamed;            /* a file was found under a new name (M26) */
-        bool postpones;          /* renames_postpone() */
-        struct marks again;      /* what the next look has to begin with */
-        struct marks parted;     /* during a scan: the inodes that have lost one of several names */
-        struct marks resting;    /* has busy files, to be looked at in a second */
+        const atomic_bool *stop; /* aborts the scan when set; may be NULL */
+        uint64_t line;           /* the timeline in which versions are assigned; 0 on a replica */
+        uint64_t version;        /* the newest version assigned */
+        bool inherits; /* inherited content that differs from the manifest is recorded as missing (M9) */
+        bool awaited;  /* the replicas or a request are waiting for this scan to end (M8) */
+        bool opening;  /* the first scan of a timeline is running */
+        bool needs_timeline;  /* a change is withheld until the next timeline begins (screen.h) */
+        bool renamed;         /* a file was found under a new name (M26) */
+        bool postpones;       /* enables renames_postpone() */
+        struct marks again;   /* the paths that the next scan must examine */
+        struct marks parted;  /* during a scan: the inodes that have lost one of several names */
+        struct marks resting; /* the busy files, which are scanned again in a second */
 
         const struct exclude *exclude; /* may be NULL */
         bool attributes_reviewed;      /* the primary need not check the attributes of unchanged files */
@@ -39,19 +40,19 @@ struct look {
         struct pending
                 pending; /* on the primary: the files in `again` and `resting` that have unpublished changes */
         int64_t after_ms; /* the changes that this scan finds were made after this time */
-        int64_t young;    /* ns: what is not older belongs to the database that is found beside it */
+        int64_t young;    /* entries up to this many ns old belong to a database that appears next to them */
 
-        /* of this look, for whoever clears them */
+        /* The scans add to these statistics, and the caller resets them. */
         uint64_t files, changes;
-        uint64_t put_off;    /* files that changed a moment ago (M4) */
-        uint64_t errors;     /* what could not be read: says nothing about what is there (M2) */
-        char why[TREE_WHY];  /* the last of them */
-        char left[TREE_WHY]; /* what is not mirrored, since the last whole look began */
+        uint64_t put_off;    /* files postponed because they changed a moment ago (M4) */
+        uint64_t errors;     /* entries that could not be read, and whose state is therefore unknown (M2) */
+        char why[TREE_WHY];  /* message for the last such error */
+        char left[TREE_WHY]; /* message about a skipped path, since the last full scan began */
 };
 
-/* All that is marked, and what is below where it is new; `marks` is empty afterwards. Inside of manifest_begin() and
- * manifest_commit(). */
+/* Scans the marked paths and any new directories below them, and empties `marks`. Must be called between
+ * manifest_begin() and manifest_commit(). */
 void look_at_marked(struct look *l, struct marks *marks);
-/* Everything, and `between` is called now and then, outside of a transaction; false ends it. False: it did not
- * come to its end. */
+/* Scans the whole tree. `between` may be NULL; it is called periodically outside of a transaction, and
+ * returns false to abort the scan. Returns false if the scan did not complete. */
 bool look_whole(struct look *l, bool (*between)(void *user), void *user);

@@ -1,3 +1,4 @@
+/* Decides which entries a scan skips, and reports them to operators. */
 #include "mirror/look_skip.h"
 
 #include "base/text.h"
@@ -8,7 +9,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#define SHOWN 200 /* bytes of a path in the status */
+#define SHOWN 200 /* maximum bytes of a path in the status */
 
 static const char special[] = "is a socket, FIFO or device and is not replicated";
 
@@ -28,7 +29,8 @@ const char *look_skip_reason(const struct look *l, int fd, const char *dir, cons
 
 void look_report_skipped(struct look *l, const char *dir, const char *name, const char *why)
 {
-        /* The status has room for one notice, and a socket holds no data. */
+        /* The status has room for one notice. A special file holds no data, so it does not displace another
+         * notice. */
         if (why != special || !l->left[0])
                 text_format(l->left, sizeof(l->left), "%.*s%s%s%s %s", SHOWN, dir,
                             strlen(dir) > SHOWN ? "..." : "", dir[0] ? "/" : "", name, why);
@@ -57,7 +59,8 @@ bool look_is_skipped(const struct look *l, const char *dir)
         return left;
 }
 
-/* Takes over `fd`, which is a directory in `dir`, or negative. This avoids resolving the whole path at each level. */
+/* Opens `dir`, and closes `fd`, which is a subdirectory of `dir` or negative. Going through ".." avoids
+ * resolving the whole path at each level. */
 static int open_above(const struct look *l, int fd, const char *dir)
 {
         if (fd < 0)
@@ -80,7 +83,9 @@ bool look_is_in_skipped(struct look *l, const char *dir, char verified[static IT
                         fd = open_above(l, fd, path);
                 if (!skipped && fd >= 0 && foreign_is_database(fd, ".")) {
                         look_mark_directory(l,
-                                            path); /* it is published as a database before any of its files */
+                                            /* The directory must be published as a database before any of its
+                                             * files are published. */
+                                            path);
                         skipped = true;
                 }
                 item_split(path, above);

@@ -1,5 +1,6 @@
-/* haven-mirror - keeps one mirrored tree on this node: tells it where the group is, follows the owner elsewhere. Its
- * orders come from the core (talk.h); on a server that is no node, from itself (receive.h). */
+/* The main thread of haven-mirror, which replicates one directory. It runs the primary role on the node that
+ * has the group, and the replica role elsewhere. Commands come from haven-core (talk.h), or on a receiver
+ * from a parent haven-mirror process (receive.h). */
 #include "base/log.h"
 #include "base/privilege.h"
 #include "base/text.h"
@@ -39,35 +40,36 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define SAY_EVERY     1000 /* ms */
+#define SAY_EVERY     1000 /* ms between status messages */
 #define TRY_AGAIN     1000
-#define REBUILD_AGAIN 30000 /* ms at least between two rebuilds of the manifest */
-#define SHIELD_AGAIN  10000 /* ms until it is seen whether the tree is still read-only for others, */
-#define WRITER_AGAIN  2000  /* and whether the one who writes still does */
+#define REBUILD_AGAIN 30000 /* minimum ms between two rebuilds of the manifest */
+#define SHIELD_AGAIN  10000 /* ms between checks that the tree is still read-only */
+#define WRITER_AGAIN  2000  /* that interval after an error, or while a local program is writing */
 
 static struct {
         struct mirror m;
         struct mirror_settings settings;
         struct mirror_want want;
-        enum mirror_goal runs; /* the role that has a thread */
-        enum mirror_goal ran;  /* the last role that had one */
+        enum mirror_goal runs; /* the role whose thread is running */
+        enum mirror_goal ran;  /* the role that was started last */
         pthread_t thread;
-        atomic_bool ended;      /* its thread has nothing left to do */
+        atomic_bool ended;      /* the role's thread has finished */
         atomic_bool recovering; /* lead_recover() has not ended */
         enum mirror_mark mark;
         struct own_state own;
-        bool found;                  /* it has files */
-        int64_t chosen_at;           /* when a person said that they are the truth; 0: nobody has */
-        char why[TREE_WHY];          /* no role can be played */
-        struct mirror_reboot reboot; /* of the timeline `rebooted` */
+        bool found;                  /* the tree was not empty when it was opened */
+        int64_t chosen_at;           /* when an operator declared this node's files authoritative, or 0 */
+        char why[TREE_WHY];          /* why no role can run, or "" */
+        struct mirror_reboot reboot; /* result of account_verify() for the timeline `rebooted` */
         uint64_t rebooted;
         bool shielded;
         int64_t shield_at;
         bool shield_denied, mark_denied; /* the missing privilege has been logged */
-        char writer[SHIELD_TEXT];        /* who writes on a copy all the same; "": nobody */
+        /* describes a process that writes to the replica despite the protection, or "" */
+        char writer[SHIELD_TEXT];
         int64_t try_at, said_at;
         int64_t rebuild_at;
-        int rebuild_error; /* of the last attempt */
+        int rebuild_error; /* result of the last rebuild attempt */
 } self;
 
 static _Noreturn __attribute__((format(printf, 1, 2))) void give_up(const char *format, ...)
@@ -82,7 +84,7 @@ static _Noreturn __attribute__((format(printf, 1, 2))) void give_up(const char *
         exit(EXIT_FAILURE);
 }
 
-/* --- the tree --- */
+/* --- The tree --- */
 
 static void make_mark(char mark[static TREE_MARK])
 {
@@ -90,8 +92,8 @@ static void make_mark(char mark[static TREE_MARK])
                     randombytes_random(), randombytes_random());
 }
 
-/* M1: only the tree that was marked is told or written to. One that never was is marked when it is first seen; one
- * that was, and is no more, is another disk, or none. */
+/* Checks the tree's mark, because only the marked tree may be published or written to (M1). A tree is marked
+ * when it is first seen. If the mark is missing later, the disk has been replaced or is not mounted. */
 static bool judge_mark(void)
 {
         struct mirror *m = &self.m;
@@ -182,7 +184,8 @@ static bool open_tree_again(void)
         return true;
 }
 
-/* The word was for the files as they were: not for later ones, which may be old themselves some day. */
+/* Expires the operator's decision that this node's files are authoritative. The decision applied to the files
+ * at that time, not to later ones, which may become outdated themselves. */
 static void forget_choice(void)
 {
         pthread_mutex_lock(&self.m.lock);
@@ -191,7 +194,7 @@ static void forget_choice(void)
         pthread_mutex_unlock(&self.m.lock);
 }
 
-/* What only a person can know. */
+/* Executes a command that an operator has given with `haven files`. */
 static void take_order(void)
 {
         struct mirror *m = &self.m;
@@ -216,7 +219,7 @@ static bool must_rebuild(void)
         return manifest_is_damaged() && mirror_now_ms() >= self.rebuild_at;
 }
 
-/* While no role runs. */
+/* Rebuilds a damaged manifest. No role may be running. */
 static void rebuild_manifest(void)
 {
         struct mirror *m = &self.m;
@@ -234,7 +237,8 @@ static void rebuild_manifest(void)
         self.try_at = 0;
 }
 
-/* The damage is the cause of whatever else `text` says. */
+/* Reports a damaged manifest. The message replaces `text`, because the damage is the cause of any other
+ * error. */
 static void report_manifest(char *text, size_t size)
 {
         if (!manifest_is_damaged()) {
@@ -250,7 +254,7 @@ static void report_manifest(char *text, size_t size)
         mirror_problem_set("mirror-manifest-damaged", "%s", text);
 }
 
-/* --- roles --- */
+/* --- Roles --- */
 
 static void *run(void *user)
 {
@@ -276,7 +280,8 @@ static void begin(enum mirror_goal goal)
         if (goal == MIRROR_LEAD && !m->is.reach.line && !self.want.begin) {
                 text_copy(
                         self.why, sizeof(self.why),
-                        "this node cannot become the primary, because its initial synchronization is incomplete; start the group on a node that has all files"); /* M19 */
+                        /* Rule M19 requires a valid position. */
+                        "this node cannot become the primary, because its initial synchronization is incomplete; start the group on a node that has all files");
                 return;
         }
         if (goal == MIRROR_LEAD && !m->hash) {
@@ -307,7 +312,8 @@ static void begin(enum mirror_goal goal)
         pthread_attr_destroy(&attributes);
 }
 
-/* Nobody else writes on a copy; where nobody has the group, a person may have to. */
+/* Makes the tree read-only while this node replicates from a primary. If no node has the group, the tree
+ * stays writable, because an operator may need to change it. */
 static void shield(void)
 {
         const struct tree *t = &self.m.tree;
@@ -343,7 +349,9 @@ static bool is_as_wanted(void)
                                             (self.runs == MIRROR_LEAD || ip_equal(&owner, &self.m.owner)));
 }
 
-/* A replica that has lost its work area opens the tree again, and thereby scans for what it has failed to do meanwhile. */
+/* Restores the mark and the primary's work area, and returns false if the tree must be reopened. A replica
+ * that has lost its work area reopens the tree, and the resulting scan finds the changes that it failed to
+ * apply in the meantime. */
 static bool keep_tree(void)
 {
         const struct tree *t = &self.m.tree;
@@ -357,13 +365,14 @@ static bool keep_tree(void)
         return true;
 }
 
+/* Stops and starts the role's thread to match the desired state. */
 static void step(void)
 {
         struct mirror *m = &self.m;
         bool there = keep_tree();
 
         if (self.runs != MIRROR_REST && (!there || !is_as_wanted())) {
-                /* an owner that gives its group away in good order has everybody come level first */
+                /* A primary that gives up its group in an orderly way first lets the replicas catch up. */
                 if (self.runs == MIRROR_LEAD && there && self.want.goal != MIRROR_LEAD)
                         atomic_store(&m->finish, true);
                 else
@@ -384,7 +393,8 @@ static void step(void)
         if (m->tree.root != -1 && !there) {
                 bool replaced = tree_is_replaced(&m->tree);
                 close_tree();
-                if (!replaced) /* else what is missing in it was left out on purpose */
+                /* If the directory was replaced, files that the new one lacks were omitted on purpose. */
+                if (!replaced)
                         account_away(m);
                 self.try_at = 0;
         }
@@ -395,12 +405,12 @@ static void step(void)
                 return;
         }
         self.mark = m->is.reach.line ? MIRROR_COPY : self.found ? MIRROR_FOUND : MIRROR_EMPTY;
-        shield(); /* an earlier haven-mirror may have left it read-only */
+        shield(); /* An earlier haven-mirror may have left the tree read-only. */
         if (self.want.goal != MIRROR_REST)
                 begin(self.want.goal);
 }
 
-/* --- what is said --- */
+/* --- Status reports --- */
 
 static int64_t age(int64_t ms)
 {
@@ -420,7 +430,7 @@ static void count_receivers(struct mirror_said *s)
         }
 }
 
-/* The notice names only one path. */
+/* Appends the number of skipped paths, because the notice names only one. */
 static void count_skipped(char *notice, size_t size)
 {
         size_t count = backlog_count(BACKLOG_SCAN, BACKLOG_SKIPPED), n = strlen(notice);
@@ -431,6 +441,7 @@ static void count_skipped(char *notice, size_t size)
                             count);
 }
 
+/* Sends the status to haven-core. */
 static void say(void)
 {
         static char text[MIRROR_TALK_MAX];
@@ -446,7 +457,7 @@ static void say(void)
                  : self.why[0]                ? MIRROR_FAILED
                                               : MIRROR_IDLE;
         if ((!is_as_wanted() || atomic_load(&self.recovering)) && self.runs != MIRROR_REST)
-                s.order = 0; /* it is on its way there */
+                s.order = 0; /* The last command has not been carried out yet. */
         s.line = is.reach.line;
         s.version = is.reach.version;
         s.opened = s.line ? atomic_load(&self.m.opened) : 0;
@@ -471,7 +482,7 @@ static void say(void)
                                    : is.left);
         report_manifest(s.text, sizeof(s.text));
         text_copy(s.lacks, sizeof(s.lacks), is.lacks);
-        text_clean(s.text); /* names of files need be no text */
+        text_clean(s.text); /* File names need not be valid text. */
         text_clean(s.lacks);
         if (self.runs == MIRROR_LEAD)
                 count_receivers(&s);
@@ -484,9 +495,9 @@ static void say(void)
         self.said_at = mirror_now_ms();
 }
 
-/* --- the core --- */
+/* --- Messages from haven-core, and startup --- */
 
-/* Ends the program when the core is gone. */
+/* Receives one message from haven-core. Exits if haven-core has closed the socket. */
 static size_t hear(char *text, size_t size, int flags)
 {
         ssize_t n;
@@ -497,7 +508,8 @@ static size_t hear(char *text, size_t size, int flags)
         if (n == 0 || (n == -1 && errno != EAGAIN)) {
                 if (self.m.tree.root != -1)
                         (void)shield_set(&self.m.tree, false);
-                _exit(EXIT_SUCCESS); /* threads may be at work: what they have not done is not done */
+                /* Exit without waiting for the other threads; their unfinished work is abandoned. */
+                _exit(EXIT_SUCCESS);
         }
         return n > 0 ? (size_t)n : 0;
 }
@@ -531,7 +543,7 @@ static void on_connection(void *user, int fd)
         serve_connection(user, fd);
 }
 
-/* Names or addresses with a blank after each. */
+/* Copies the next word of a space-separated list of names or addresses, and returns its length. */
 static size_t next_word(const char **at, char *word, size_t size)
 {
         size_t n = strcspn(*at, " ");
@@ -562,7 +574,7 @@ static void take_owners(void)
                         m->node_count++;
 }
 
-/* The one before this one may still be ending. */
+/* Starts listening, with retries because the previous haven-mirror may still be exiting. */
 static void open_door(const struct ip *ip, uint32_t id, door_fn *fn, void *user)
 {
         int error = -EADDRINUSE;
@@ -589,7 +601,7 @@ static void open_doors(void)
         open_door(NULL, lag_id(self.settings.path), tell_connection, NULL);
 }
 
-/* Of the manifest; others of havend's have theirs there, too. */
+/* Creates the manifest's directory, which havend's other helpers also use. */
 static void make_place(void)
 {
         char place[sizeof(self.settings.manifest)];
@@ -654,7 +666,8 @@ int main(int argc, char **argv)
                 return receive_main(argc, argv);
         fcntl(MIRROR_FD, F_SETFD, FD_CLOEXEC);
         signal(SIGPIPE, SIG_IGN);
-        signal(SIGIO, SIG_IGN); /* of leases that somebody waits for (content.c) */
+        /* The kernel sends SIGIO when another process breaks a file lease (content.c). */
+        signal(SIGIO, SIG_IGN);
         umask(077);
         snapshots_raise_limit();
         manifest_configure();

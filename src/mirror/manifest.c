@@ -1,3 +1,5 @@
+/* Defines the manifest's SQLite schema and statements, and implements opening, transactions and error
+ * handling. */
 #include "mirror/manifest_inside.h"
 
 #include "base/log.h"
@@ -13,8 +15,8 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#define SPARE  (4 << 20) /* bytes */
-#define LAYOUT 1         /* of the tables; another one is thrown away */
+#define SPARE  (4 << 20) /* size of the disk space reserve, in bytes */
+#define LAYOUT 1         /* schema version; a manifest with another version is discarded */
 
 #define BY_HASH "CREATE INDEX IF NOT EXISTS by_hash ON entry(hash) WHERE kind = 2;"
 
@@ -22,7 +24,7 @@ static const char tables[] =
         "CREATE TABLE IF NOT EXISTS entry(dir, name, " ITEM_COLUMNS
         ", inode, ctime, line, version, born, first, missing, PRIMARY KEY(dir, name)) WITHOUT ROWID;"
         "CREATE INDEX IF NOT EXISTS by_version ON entry(line, version);" BY_HASH
-        "DROP INDEX IF EXISTS by_inode;" /* of earlier releases, which create it again */
+        "DROP INDEX IF EXISTS by_inode;" /* an index of earlier releases, which recreate it */
         "CREATE INDEX IF NOT EXISTS by_state ON entry(inode, ctime) WHERE kind = 2;"
         "CREATE INDEX IF NOT EXISTS links ON entry(shared, hash, mtime, mode, uid, gid) WHERE shared <> 0;"
         "CREATE INDEX IF NOT EXISTS run ON entry(inode) WHERE kind = 4;"
@@ -48,7 +50,8 @@ static const char own_tables[] =
 #define WANTED   "dir, name, " ITEM_COLUMNS ", line, version, born, first, part, state, place, replaced"
 #define REUSABLE "dir, name, hash, size, shared, deleted"
 
-/* Of what is lacked the newest stays. */
+/* On a conflict, the lists of missing contents keep the newer stamp. The lists 0 and 3 always take the new
+ * values. */
 #define OR_RENEW                                                                                             \
         "ON CONFLICT(list, hash) DO UPDATE SET version = excluded.version, born = excluded.born "            \
         "WHERE list IN (0, 3) OR (excluded.born, excluded.version) > (born, version)"
@@ -274,7 +277,7 @@ bool column_item(struct manifest *m, sqlite3_stmt *s, int first, struct item *re
         return true;
 }
 
-/* --- opening --- */
+/* --- Opening and transactions --- */
 
 static int execute(struct manifest *m, const char *sql)
 {
@@ -297,7 +300,8 @@ static int read_layout(struct manifest *m)
         return layout;
 }
 
-/* A power failure may undo a commit, which makes the copy seem older than it is. It does not damage the file. */
+/* With these settings, a power failure may undo a commit but does not damage the database. The tree then only
+ * appears older than it is. */
 #define JOURNAL "PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;"
 
 int manifest_create(struct manifest *m)
@@ -376,7 +380,7 @@ void manifest_spare(const char *path, bool keep)
         }
         int fd = open(spare, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
         if (fd == -1)
-                return; /* it is there */
+                return; /* Normally the reserve exists already. */
         if (posix_fallocate(fd, 0, SPARE) != 0)
                 unlink(spare);
         close(fd);
@@ -387,7 +391,7 @@ bool manifest_has_room(struct manifest *m)
         const char *path = sqlite3_db_filename(m->db, "main");
         struct statvfs fs;
 
-        /* a file system in memory may have no size, and then tells no room either */
+        /* An in-memory file system may report neither a size nor free space. */
         return !path || statvfs(path, &fs) == -1 || fs.f_blocks == 0 || fs.f_bfree * fs.f_frsize >= SPARE;
 }
 

@@ -1,8 +1,10 @@
-/* manifest.h - what a node knows of its own tree, and how far that copy is: a file of SQLite's.
+/* The manifest: a node's index of its own tree, together with the tree's replication position. It is stored
+ * in an SQLite database.
  *
- * Entries may be thrown away at any time: the next look makes them anew. One thread writes, others read what
- * was committed (manifest_open() for each). The first failure is remembered and turns every later call into
- * nothing, so that the caller asks once, at manifest_commit(). */
+ * The entries may be discarded at any time, because the next scan recreates them. One thread writes. Other
+ * threads open their own connection with manifest_open() and read committed data. Within a transaction, the
+ * first error is remembered and turns all later calls into no-ops, so the caller needs to check only
+ * manifest_commit(). */
 #pragma once
 
 #include "mirror/hash.h"
@@ -11,14 +13,16 @@
 
 struct manifest;
 
+/* The record of one entry. Release a returned row with row_done(). */
 struct row {
         char *name;
         struct item is;
-        uint64_t inode; /* here, */
-        int64_t ctime;  /* when it was as `is` says; 0: it has to be looked at */
+        uint64_t inode; /* the local inode number */
+        int64_t ctime;  /* the ctime for which `is` is valid; 0 if the next scan must read the entry */
         struct stamp stamp;
-        uint64_t born, first; /* of the stamp's timeline: version of its content; in which the name came */
-        bool missing;         /* the last look did not find it (M6) */
+        /* versions in the stamp's timeline at which the content and the name appeared */
+        uint64_t born, first;
+        bool missing; /* the last scan did not find the entry (M6) */
 };
 
 struct rows {
@@ -32,98 +36,117 @@ void manifest_configure(void);
 void row_done(struct row *r);
 void rows_free(struct rows *r);
 
-/* 0, or a negative errno. What is damaged is thrown away. */
+/* Opens a connection. With `write`, a damaged manifest is deleted and created again. Returns 0 or a negative
+ * errno. */
 int manifest_open(const char *path, bool write, struct manifest **ret_manifest);
 void manifest_close(struct manifest *m);
-/* Room on the disk for when that is full: what frees some has to be written down, too. `keep`: takes it, if it is not
- * there; else gives it up. */
+/* Reserves disk space next to the manifest if `keep` is set, and otherwise releases it. The reserve is needed
+ * on a full disk, because the deletions that free space must be recorded too. */
 void manifest_spare(const char *path, bool keep);
-/* Whether there is as much room where it lies. */
+/* Returns true if the manifest's file system has at least as much free space as that reserve. */
 bool manifest_has_room(struct manifest *m);
-/* Everything between the two is there after a crash, or nothing of it. */
+/* Begins a transaction. After a crash, either all or none of its changes are present. */
 void manifest_begin(struct manifest *m);
-/* 0, or a negative errno: then nothing of it is there, and the next one may succeed. */
+/* Commits the transaction. Returns 0, or a negative errno after rolling back; the next transaction may still
+ * succeed. */
 int manifest_commit(struct manifest *m);
-/* Makes all commits so far survive a power failure. Outside of a transaction. 0 or -EIO. */
+/* Makes all commits so far survive a power failure. Must be called outside of a transaction. Returns 0 or
+ * -EIO. */
 int manifest_sync(struct manifest *m);
 
-/* Whether any connection of this process has found the file damaged. */
+/* Returns true if any connection of this process has found the manifest damaged. */
 bool manifest_is_damaged(void);
-/* Reads the whole file in search of damage. Outside of a transaction. */
+/* Checks the whole manifest for damage. Must be called outside of a transaction. */
 void manifest_check(struct manifest *m);
-/* Erases everything except the values of manifest_bytes(), which are kept if all of them are readable. 0: a transaction is open, and
- * the caller commits it. Otherwise a negative errno. */
+/* Erases everything except the named values (manifest_bytes()), which are kept if all of them are readable.
+ * Returns 0 with an open transaction that the caller must commit, or a negative errno. */
 int manifest_begin_rebuild(struct manifest *m);
 
-/* Gives back the memory that work with all of it has taken. Outside of a transaction. */
+/* Releases the memory that a large operation has used. Must be called outside of a transaction. */
 void manifest_relax(struct manifest *m);
 
-/* Forgets the entries, and what this copy contained. */
+/* Deletes all entries and the tree's timeline history. */
 void manifest_reset(struct manifest *m);
-/* The first look writes down all files at once: what finds them by content is made after that. Outside of a transaction. */
+/* Returns true if the manifest has no entries. Must be called outside of a transaction. */
 bool manifest_is_empty(struct manifest *m);
+/* Begins or ends the bulk load by the first scan. The index by content hash is dropped at the beginning and
+ * rebuilt at the end. Must be called outside of a transaction. */
 void manifest_fill(struct manifest *m, bool begins);
-/* What is there, by name. */
+/* Gets the existing entries of a directory, sorted by name. Free them with rows_free(). */
 void manifest_children(struct manifest *m, const char *dir, struct rows *ret_rows);
-/* Also what is gone (is.kind). False: never heard of. */
+/* Gets the row for a name, which may be that of a deleted entry (ITEM_GONE). Returns false if there is no
+ * row. */
 bool manifest_get(struct manifest *m, const char *dir, const char *name, struct row *ret_row);
-/* The first regular file after `dir` and `name`. `dir` becomes the directory of that file. False: there is none. */
+/* Gets the first regular file after `dir` and `name`, and sets `dir` to that file's directory. Returns false
+ * if there is none. */
 bool manifest_next_file(struct manifest *m, char dir[static ITEM_PATH], const char *name,
                         struct row *ret_row);
 void manifest_put(struct manifest *m, const char *dir, const struct row *r);
 void manifest_forget(struct manifest *m, const char *dir, const char *name);
-/* Only the stamp, `born` and `first`. */
+/* Updates only the stamp, `born` and `first` of a row. */
 void manifest_stamp(struct manifest *m, const char *dir, const struct row *r);
-/* Only where it was found here. */
+/* Updates only the inode and ctime of a row, and clears `missing`. */
 void manifest_found(struct manifest *m, const char *dir, const char *name, uint64_t inode, int64_t ctime);
 
-typedef bool row_fn(void *user, const char *dir, const struct row *r); /* false: enough */
-/* Files of that content that are there; with `shared`, those that are one with others. */
+typedef bool row_fn(void *user, const char *dir, const struct row *r); /* returns false to stop */
+/* Calls `on_row` for each existing regular file with this content. */
 void manifest_with_hash(struct manifest *m, const uint8_t hash[static MIRROR_HASH], row_fn *on_row,
                         void *user);
 void manifest_with_inode(struct manifest *m, uint64_t inode, row_fn *on_row, void *user);
-/* One name that was recorded for that file at that ctime. */
+/* Calls `on_row` for one name that was recorded with this inode and ctime. */
 void manifest_with_state(struct manifest *m, uint64_t inode, int64_t ctime, row_fn *on_row, void *user);
-/* The names of the hard-linked file `is` that have its content, owner, mode and time. */
+/* Calls `on_row` for each name of the hard-linked file `is` that has the same content, owner, mode and
+ * mtime. */
 void manifest_with_links(struct manifest *m, const struct item *is, row_fn *on_row, void *user);
 uint64_t manifest_count_links(struct manifest *m, uint64_t inode, uint64_t shared);
-/* Records a change of the file under all of its names. Their stamps and `shared` stay. */
+/* Records a change of the file under all of its names. Their stamps and `shared` values stay unchanged. */
 void manifest_change_links(struct manifest *m, uint64_t inode, const struct item *is, int64_t ctime);
-/* Another name of the file, as a path. False: the manifest has none. */
+/* Gets the path of another name of the file. Returns false if the manifest has none. */
 bool manifest_other_name(struct manifest *m, uint64_t inode, const char *dir, const char *name,
                          char path[static ITEM_PATH]);
-/* Whether a machine runs from that file under another name; and all that machines run from, here or at the owner (ITEM_LEFT_FILE). */
+/* Returns true if the inode is the disk image of a running virtual machine under another name. */
 bool manifest_is_run(struct manifest *m, uint64_t inode, const char *dir, const char *name);
+/* Calls `on_row` for each disk image of a virtual machine that runs on this node or on the primary
+ * (ITEM_LEFT_FILE). */
 void manifest_run(struct manifest *m, row_fn *on_row, void *user);
-/* What has changed in the timeline after that version, what is gone too. */
+/* Calls `on_row` for each entry that changed in the timeline of `after` after its version, including deleted
+ * entries. */
 void manifest_changes(struct manifest *m, struct stamp after, row_fn *on_row, void *user);
 void manifest_all(struct manifest *m, row_fn *on_row, void *user);
-/* Each combination of user, group and ACLs once. The other members of the item mean nothing. */
+/* Calls `on_item` once for each combination of user, group and ACLs. The other members of the item are
+ * meaningless. */
 void manifest_owners(struct manifest *m, bool (*on_item)(void *user, const struct item *is), void *user);
-/* The number of regular files. Takes time in proportion to that number. */
+/* Returns the number of regular files, in time proportional to that number. */
 uint64_t manifest_count_files(struct manifest *m);
 
-/* Gives a new stamp to all that `l` does not contain. */
+/* Gives the stamp `s` to every entry whose stamp the history `l` does not contain. */
 void manifest_restamp(struct manifest *m, const struct lines *l, struct stamp s);
-/* What the owner of timeline `from` has left alone is left alone by that of `to`, which is the same one. */
+/* Moves the STAMP_LEFT entries of timeline `from` to timeline `to`, which the same primary has begun as its
+ * continuation. */
 void manifest_leave_on(struct manifest *m, uint64_t from, uint64_t to);
-/* What was stamped later than that has to be read anew. */
+/* Makes the next scan reread the entries that changed in the timeline of `after` after its version. */
 void manifest_doubt(struct manifest *m, struct stamp after);
-/* Forgets those that are gone, but for this timeline's. */
+/* Removes the rows of deleted entries, except those of the timeline `line`. */
 void manifest_forget_gone(struct manifest *m, uint64_t line);
-/* Forgets the oldest of those that are gone but so many; returns the newest version forgotten. */
+/* Removes the oldest rows of deleted entries in the timeline, keeping `keep` of them. Returns the newest
+ * version that was removed, or 0. */
 uint64_t manifest_prune(struct manifest *m, uint64_t line, unsigned keep);
 
-/* Contents: LEFT are out of the owner's sight, `version` is when that began and `born` as in a row. LACKED should
- * be here and are not (M9), WANTING should be at the owner that is followed and are not.
+/* The manifest keeps these lists of hashes:
  *
- * These two have names as well (hash_path()), with the stamp of what is lacked there: `born` is its timeline, and the newest
- * stays. What is lacked has replaced nothing, so whoever has an older state of that name keeps it.
+ * CONTENT_LEFT has the contents that are out of sight on the primary (M6). `version` says since when, and
+ * `born` is as in struct row.
  *
- * NAMES are those that files had which have not been seen at another one yet, in this run of the node as the owner or the last one:
- * `born` is the inode, `version` when that ended; 0: before this run's first look did.
+ * CONTENT_LACKED has the contents that this node should have but is missing (M9). CONTENT_WANTING has those
+ * that a replica's primary is missing. Both lists also hold path hashes (hash_path()), with the stamp of the
+ * newest content that is missing at that path; `born` is then the timeline. A missing content has replaced
+ * nothing, so a node that has an older version of that path keeps it.
  *
- * REPLACING are contents that have taken the place of a shorter file, and were not appended to it (M25). */
+ * CONTENT_NAMES has the path hashes of files that have lost their name and have not been found under another
+ * one yet. It covers this node's current and previous run as primary. `born` is the inode, and `version` says
+ * when the name was lost, or is 0 if that was before the end of this run's first scan.
+ *
+ * CONTENT_REPLACING has the contents that replaced a shorter file instead of being appended to it (M25). */
 enum content_list { CONTENT_LEFT, CONTENT_LACKED, CONTENT_WANTING, CONTENT_NAMES, CONTENT_REPLACING };
 struct content {
         uint8_t hash[MIRROR_HASH];
@@ -133,36 +156,40 @@ typedef bool content_fn(void *user, const struct content *c);
 void manifest_content_add(struct manifest *m, enum content_list list, const struct content *c);
 void manifest_content_remove(struct manifest *m, enum content_list list,
                              const uint8_t hash[static MIRROR_HASH]);
-/* Those up to that version. */
+/* Removes the list's entries up to `version`. */
 void manifest_content_drop(struct manifest *m, enum content_list list, uint64_t version);
 void manifest_content(struct manifest *m, enum content_list list, content_fn *on_content, void *user);
-/* False: it is not in that list. */
+/* Looks up a hash in a list. Returns false if it is not there. */
 bool manifest_content_get(struct manifest *m, enum content_list list, const uint8_t hash[static MIRROR_HASH],
                           struct content *ret_content);
-/* Another run begins: those of the last one stay until the next begins, the older ones go. */
+/* Ages CONTENT_NAMES when a new run as primary begins. The names from the previous run stay for one more run,
+ * and older names are removed. */
 void manifest_names_age(struct manifest *m);
-/* Adds to those that are LACKED whatever the file of that name and inode was called before, as NAMES or a former owner say. */
+/* Adds all former names of the file with this name and inode to CONTENT_LACKED. They are taken from
+ * CONTENT_NAMES and from the recorded renames, including those of former primaries. */
 void manifest_lack_names(struct manifest *m, const uint8_t name[static MIRROR_HASH], uint64_t inode,
                          struct stamp s);
-/* Forgets those that lacked and are there. */
+/* Removes the contents that exist in the tree from CONTENT_LACKED. */
 void manifest_content_found(struct manifest *m);
 
-/* The file at a name had another one before (both by hash_path()). Every copy is told, for it may be the next owner. The stamp says
- * when that was. */
+/* A rename: the file at `name` was previously at `before` (both from hash_path()), and `stamp` says when it
+ * moved. Every replica receives these records, because it may become the next primary (M9). */
 struct former {
         uint8_t name[MIRROR_HASH], before[MIRROR_HASH];
         struct stamp stamp;
 };
 void manifest_former_put(struct manifest *m, const struct former *f);
-/* All NAMES of that inode as `before`: they are none any more. */
+/* Turns each CONTENT_NAMES entry of the inode into a rename to `f->name`, and removes those entries. */
 void manifest_former_follow(struct manifest *m, const struct former *f, uint64_t inode);
 typedef bool former_fn(void *user, const struct former *f);
-/* What came in the timeline after that version; {0}: the newest of all timelines. */
+/* Calls `on_former` for the renames in the timeline of `after` after its version. If `after` is {0}, reports
+ * the newest renames of all timelines. */
 void manifest_former(struct manifest *m, struct stamp after, former_fn *on_former, void *user);
-/* Forgets the oldest of very many. */
+/* Removes the oldest renames if there are too many. */
 void manifest_former_prune(struct manifest *m);
 
-/* Files that were replaced here and wait for the owner's word (M14). `number` names the file. */
+/* A replaced file that is held back until the primary has nothing out of sight up to the version `until`
+ * (M14). `number` is the file's name in the work area. */
 struct held {
         uint64_t number, until;
         char path[ITEM_PATH];
@@ -170,65 +197,72 @@ struct held {
 };
 void manifest_hold(struct manifest *m, const struct held *h);
 void manifest_release(struct manifest *m, uint64_t number);
-/* All of them. */
+/* Sets `until` for all held-back files. */
 void manifest_hold_until(struct manifest *m, uint64_t version);
-/* One that may go: `until` up to that version. False: there is none. */
+/* Gets one held-back file that may be released at the version `until`. Returns false if there is none. */
 bool manifest_held(struct manifest *m, uint64_t until, struct held *ret_held);
 bool manifest_held_hash(struct manifest *m, const uint8_t hash[static MIRROR_HASH], struct held *ret_held);
 
-/* Small things by name. A number that is not there is 0. */
+/* Small named values. manifest_number() returns 0 for a value that does not exist. */
 uint64_t manifest_number(struct manifest *m, const char *name);
 void manifest_set_number(struct manifest *m, const char *name, uint64_t value);
-/* Bytes read, at most `size`; 0: it is not there. */
+/* Reads a value and returns its size. Returns 0 if the value does not exist or is larger than `size`. */
 size_t manifest_bytes(struct manifest *m, const char *name, void *bytes, size_t size);
 void manifest_set_bytes(struct manifest *m, const char *name, const void *bytes, size_t n);
 void manifest_lines(struct manifest *m, const char *name, struct lines *ret_lines);
 void manifest_set_lines(struct manifest *m, const char *name, const struct lines *l);
 
-/* What the owner has told and is not done yet: of the receiver alone, gone with the connection. */
+/* An entry that the primary has published and the replica has not applied yet. The list of wanted entries is
+ * temporary, and is cleared for each connection. */
 struct wanted {
         char dir[ITEM_PATH], name[ITEM_NAME];
         struct item is;
         struct stamp stamp;
         uint64_t born, first;
-        int64_t order; /* of files among each other: when they were changed, ns */
-        bool replaced; /* by another file, so a replica must not append to the old one (M25) */
+        int64_t order; /* sort key among the files: the time of the change, in ns */
+        bool replaced; /* another file replaced the old one, so a replica must not append to it (M25) */
 };
-/* In the order in which they are to be done (M15). */
+/* The parts of a batch, in the order in which they are applied (M15). */
 enum wanted_part { WANTED_DIRECTORIES, WANTED_FILES, WANTED_GONE };
 void wanted_clear(struct manifest *m);
-/* What was told of the name before is forgotten. */
+/* Adds an entry, replacing any earlier entry for the same name. */
 void wanted_put(struct manifest *m, const struct wanted *w);
 void wanted_reorder(struct manifest *m, const char *dir, const char *name, int64_t order);
 void wanted_drop(struct manifest *m, const char *dir, const char *name);
-/* After all that the owner has was told: what is here beside it has to go. */
+/* Adds a deletion for each local entry that is not wanted. To be called after the primary has sent its full
+ * listing. */
 void wanted_complete(struct manifest *m, struct stamp s);
 uint64_t wanted_count(struct manifest *m);
-/* Whether the owner has told that it has deleted it. What wanted_complete() adds does not count. */
+/* Returns true if the primary has published the deletion of this name. Deletions that wanted_complete() has
+ * added do not count. */
 bool wanted_is_gone(struct manifest *m, const char *dir, const char *name);
-/* Whether the name is to be removed, for either reason. */
+/* Returns true if the name is to be removed, including by wanted_complete(). */
 bool wanted_is_removed(struct manifest *m, const char *dir, const char *name);
-/* M16: each is tried once; the next batch begins with all of them WAITING. */
+/* Each entry is tried once per batch (M16). wanted_begin() resets all entries to WANTED_WAITS. */
 enum wanted_state { WANTED_WAITS, WANTED_TRIED };
 void wanted_begin(struct manifest *m);
 void wanted_set(struct manifest *m, const char *dir, const char *name, enum wanted_state state);
-typedef bool wanted_fn(void *user, const struct wanted *w); /* false: enough */
-/* Those of a part that are in that state, in their order. None must be changed meanwhile. */
+typedef bool wanted_fn(void *user, const struct wanted *w); /* returns false to stop */
+/* Calls `on_wanted` for the entries of `part` in this state, in the order in which to apply them. The
+ * callback must not change the list. */
 void wanted_each(struct manifest *m, enum wanted_part part, enum wanted_state state, wanted_fn *on_wanted,
                  void *user);
 
-/* A file in the tree whose content is leaving its name, or that becomes one of several hard links. */
+/* A file in the tree that can be reused for another name, because its content is leaving its name or the file
+ * gains hard links (M26). */
 struct reusable {
         char dir[ITEM_PATH], name[ITEM_NAME];
         uint8_t hash[MIRROR_HASH];
         uint64_t size;
-        uint64_t shared; /* the links that it joins; 0: it is leaving */
+        uint64_t shared; /* the `shared` value that the file gets; 0 if its content is leaving the name */
         bool deleted;
 };
-/* Lists them according to what is wanted now. The others search that list. */
+/* Builds the list of reusable files from the current wanted entries. The following functions search that
+ * list. */
 void reusable_list(struct manifest *m);
-/* One with that content, preferably with the same time. */
+/* Finds a file with the content of `is`, preferably with the same mtime. */
 bool reusable_find(struct manifest *m, const struct item *is, struct reusable *ret_file);
-/* The largest in that range whose name is deleted or gets a smaller file. */
+/* Finds the largest file of at least `least` and fewer than `than` bytes whose name is deleted or gets a
+ * smaller file. */
 bool reusable_find_shorter(struct manifest *m, uint64_t least, uint64_t than, struct reusable *ret_file);
 void reusable_drop(struct manifest *m, const char *dir, const char *name);

@@ -1,4 +1,4 @@
-/* Detection and repair of a damaged manifest file. */
+/* Detects a damaged manifest, and erases it for a rebuild. */
 #include "mirror/manifest_inside.h"
 
 #include <errno.h>
@@ -8,7 +8,8 @@
 
 #define THINGS_MAX 256
 
-/* A process has one manifest, and any of its connections may meet the damage. */
+/* The flag is global, because a process has one manifest, and any of its connections may encounter the
+ * damage. */
 static atomic_bool damaged;
 
 void manifest_note_damage(bool is_damaged)
@@ -49,7 +50,7 @@ static void free_things(struct things *t)
         t->count = 0;
 }
 
-/* Reads all or none, because the values of a position are meaningful only together. */
+/* Reads all named values or none, because the values of a position are meaningful only together. */
 static void read_things(struct manifest *m, struct things *t)
 {
         sqlite3_stmt *s = NULL;
@@ -81,7 +82,7 @@ static void write_things(struct manifest *m, const struct things *t)
         }
 }
 
-/* The file is emptied in place, so that the connections of other threads remain valid. */
+/* Empties the database in place, so that the connections of other threads remain valid. */
 static int erase(struct manifest *m)
 {
         for (int i = 0; i < QUESTIONS; i++) {

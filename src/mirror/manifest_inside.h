@@ -1,17 +1,18 @@
-/* manifest_inside.h - for the files manifest*.c only.
+/* The internal interface of manifest*.c.
  *
- * manifest.c        opening, questions, transactions
- * manifest_damage.c detection and repair of a damaged file
- * manifest_rows.c   what is in the tree
- * manifest_links.c  hard links, and files that can be reused
- * manifest_lists.c  contents, what is held back, small things
- * manifest_wanted.c what the owner has told */
+ *   manifest.c         schema, statements, opening and transactions
+ *   manifest_damage.c  detection and repair of a damaged manifest
+ *   manifest_rows.c    the entries of the tree
+ *   manifest_links.c   hard links, and files that can be reused
+ *   manifest_lists.c   content lists, renames, held-back files and named values
+ *   manifest_wanted.c  the entries that a replica has yet to apply */
 #pragma once
 
 #include "mirror/manifest.h"
 
 #include <sqlite3.h>
 
+/* The prepared statements. Their SQL text is in manifest.c. */
 enum question {
         ROW_CHILDREN,
         ROW_GET,
@@ -84,27 +85,28 @@ enum question {
 struct manifest {
         sqlite3 *db;
         sqlite3_stmt *statement[QUESTIONS];
-        int error; /* the first; a negative errno */
-        int said;  /* the one that the log has; 0: what was committed last worked */
+        int error; /* the first error, as a negative errno */
+        int said;  /* the error that was logged last; reset by a successful commit */
         bool begun;
 };
 
-/* The statement, ready for its first step; `types` says what follows: i (int64_t), t (text, stored as bytes),
- * h (a hash), b (bytes, size_t). NULL: something has failed. */
+/* Returns the prepared statement with its parameters bound, or NULL after an error. Each letter of `types`
+ * describes one argument: i (int64_t), t (a string, stored as a blob), h (a hash), or b (a pointer and a
+ * size_t). */
 sqlite3_stmt *ask(struct manifest *m, enum question q, const char *types, ...);
-/* True: there is a row. */
+/* Steps the statement. Returns true if there is a row. */
 bool next(struct manifest *m, sqlite3_stmt *s);
-/* For questions without an answer. */
+/* Executes a statement that returns no rows. */
 void run(struct manifest *m, sqlite3_stmt *s);
 
-/* Creates the tables that do not exist. 0 or a negative errno. */
+/* Creates the tables that do not exist. Returns 0 or a negative errno. */
 int manifest_create(struct manifest *m);
 void manifest_note_damage(bool is_damaged);
 
-/* Bytes of a column as a text. False: longer than `size`. */
+/* Copies a column into a null-terminated string. Returns false if it does not fit into `size` bytes. */
 bool column_text(sqlite3_stmt *s, int column, char *text, size_t size);
 void column_hash(sqlite3_stmt *s, int column, uint8_t hash[static MIRROR_HASH]);
-/* Columns as in ITEM_COLUMNS from `first` on. False: no memory. */
+/* Reads the ITEM_COLUMNS that start at the column `first`. Returns false if out of memory. */
 bool column_item(struct manifest *m, sqlite3_stmt *s, int first, struct item *ret_item);
 
 #define ITEM_COLUMNS       "kind, mode, uid, gid, size, mtime, shared, hash, extra"

@@ -1,4 +1,4 @@
-/* Queries about hard links, and about files that can be reused under another name. */
+/* The manifest's queries about hard links, and about files that can be reused under another name. */
 #include "mirror/manifest_inside.h"
 
 uint64_t manifest_count_links(struct manifest *m, uint64_t inode, uint64_t shared)

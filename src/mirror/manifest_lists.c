@@ -1,11 +1,13 @@
+/* The manifest's queries for the content lists, renames, held-back files and named values. */
 #include "mirror/manifest_inside.h"
 
 #include <string.h>
 
+/* maximum number of renames to keep */
 #define FORMER_MOST 100000
-#define FORMER_TOLD 20000 /* at once, as each timeline begins */
+#define FORMER_TOLD 20000 /* number of renames that a replica receives at the start of a timeline */
 
-/* --- contents --- */
+/* --- Content lists --- */
 
 void manifest_content_add(struct manifest *m, enum content_list list, const struct content *c)
 {
@@ -65,7 +67,7 @@ void manifest_content_found(struct manifest *m)
         run(m, ask(m, CONTENT_FOUND, "i", (int64_t)CONTENT_LACKED));
 }
 
-/* --- former names --- */
+/* --- Former names --- */
 
 void manifest_former_put(struct manifest *m, const struct former *f)
 {
@@ -112,7 +114,7 @@ void manifest_former_prune(struct manifest *m)
         run(m, ask(m, FORMER_PRUNE, "i", (int64_t)FORMER_MOST));
 }
 
-/* --- what is held back --- */
+/* --- Held-back files --- */
 
 void manifest_hold(struct manifest *m, const struct held *h)
 {
@@ -153,7 +155,7 @@ bool manifest_held_hash(struct manifest *m, const uint8_t hash[static MIRROR_HAS
         return read_held(m, ask(m, HELD_HASH, "h", hash), ret_held);
 }
 
-/* --- small things --- */
+/* --- Named values --- */
 
 uint64_t manifest_number(struct manifest *m, const char *name)
 {

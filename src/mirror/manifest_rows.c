@@ -1,10 +1,11 @@
+/* The manifest's queries for the entries of the tree. */
 #include "mirror/manifest_inside.h"
 
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define OWN (2 + ITEM_COLUMNS_COUNT) /* the first column that is no item's */
+#define OWN (2 + ITEM_COLUMNS_COUNT) /* index of the first column after the item's columns */
 
 void row_done(struct row *r)
 {
@@ -203,7 +204,8 @@ void manifest_owners(struct manifest *m, bool (*on_item)(void *user, const struc
                 sqlite3_reset(s);
 }
 
-/* Found first, changed then: what is read is not to be written meanwhile. */
+/* A row to be restamped. The rows are collected first and changed afterward, because the table must not be
+ * modified during a query. */
 struct place {
         struct place *next;
         char *dir;

@@ -1,3 +1,5 @@
+/* The manifest's queries for the wanted entries: the changes that a replica has received but not yet
+ * applied. */
 #include "mirror/manifest_inside.h"
 
 #define OWN (2 + ITEM_COLUMNS_COUNT)
@@ -83,7 +85,7 @@ void wanted_set(struct manifest *m, const char *dir, const char *name, enum want
         run(m, ask(m, WANTED_SET, "itt", (int64_t)state, dir, name));
 }
 
-/* Deletions begin below. */
+/* Deletions are returned in reverse order, so that a directory's contents precede the directory. */
 void wanted_each(struct manifest *m, enum wanted_part part, enum wanted_state state, wanted_fn *on_wanted,
                  void *user)
 {

@@ -1,3 +1,4 @@
+/* Implements the set of paths to scan as a growing array, which falls back to a full scan when it is full. */
 #include "mirror/marks.h"
 
 #include "base/text.h"
@@ -20,7 +21,7 @@ static int by_text(const void *a, const void *b)
         return order ? order : strcmp(marks_name(x), marks_name(y));
 }
 
-/* Whether the one before it says the same, or more. */
+/* Returns true if the last mark already covers this directory and name. */
 static bool is_covered(const struct marks *m, const char *dir, const char *name)
 {
         const char *last = m->count > 0 ? m->dir[m->count - 1] : NULL;

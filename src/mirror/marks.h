@@ -1,4 +1,4 @@
-/* marks.h - what has to be looked at (M3): directories, or single names in them. */
+/* A set of paths that need to be scanned (M3). Each mark is a directory, or a single name in a directory. */
 #pragma once
 
 #include <stdbool.h>
@@ -7,20 +7,21 @@
 
 struct marks {
         size_t count, room;
-        char **dir; /* behind its end stands the name */
-        bool whole; /* everything: nobody knows where, or too many to name */
+        char **dir; /* each string is a directory, followed after its null byte by a name */
+        bool whole; /* a full scan is needed, because the changes are unknown or too many */
 };
 
 void marks_add(struct marks *m, const char *dir);
 void marks_add_name(struct marks *m, const char *dir, const char *name);
-/* All names of that file: of a directory that cannot be, for it begins with a slash. */
+/* The pseudo-directory under which marks_add_inode() marks all names of an inode. No real directory in the
+ * tree begins with a slash. */
 #define MARKS_INODES "/"
 void marks_add_inode(struct marks *m, uint64_t inode);
-/* "": all of the directory. */
+/* Returns the name that is stored after the directory of a mark, or "" if the whole directory is marked. */
 const char *marks_name(const char *dir);
-/* Sorted, each once, and no names of a directory of which all is marked. */
+/* Sorts the marks. Removes duplicates, and the names in a directory that is marked as a whole. */
 void marks_sort(struct marks *m);
-/* All of `from`, which is empty afterwards. */
+/* Moves all marks from `from` to `to`. */
 void marks_move(struct marks *from, struct marks *to);
 void marks_clear(struct marks *m);
 bool marks_any(const struct marks *m);

@@ -1,6 +1,8 @@
+/* Implements the thresholds for the problem mirror-mass-deletion, which a replica raises. */
 #include "mirror/mass_deletion.h"
 
-/* Removing one of several releases of an application, or the turnover of a session directory, stays below these limits. */
+/* The limits are chosen so that removing one of several releases of an application, or the turnover of a
+ * session directory, stays below them. */
 static bool is_large(uint64_t lost, uint64_t peak)
 {
         return lost >= 100000 || (lost >= 50 && 3 * lost > peak) || (lost >= 10 && 10 * lost >= 9 * peak);

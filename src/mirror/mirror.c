@@ -1,3 +1,4 @@
+/* Implements waiting, stopping and status updates for both roles of haven-mirror. */
 #include "mirror/mirror.h"
 
 #include "base/text.h"
@@ -12,7 +13,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#define GATHERS 20000 /* us */
+#define GATHERS 20000 /* maximum microseconds to wait for a burst of file events to end */
 
 int64_t mirror_now_ms(void)
 {
@@ -42,7 +43,8 @@ void mirror_hang_on(struct mirror *m, int fd)
         pthread_mutex_unlock(&m->lock);
 }
 
-/* Where a file has to rest before it can be read, there is no use in looking while somebody writes. */
+/* Waits briefly for a burst of file events to end. With coarse timestamps, a file cannot be read right after
+ * a change (M4), so an immediate scan would be useless. */
 static void gather(const struct mirror *m)
 {
         useconds_t each = (useconds_t)(content_rest() / 1000);
@@ -55,7 +57,7 @@ static void gather(const struct mirror *m)
         }
 }
 
-/* In pieces, for the end of a role rings no bell here. */
+/* Polls in short slices, because setting `stop`, `finish` or `wake` does not interrupt poll(). */
 void mirror_wait(struct mirror *m, int ms)
 {
         struct pollfd p = {.fd = m->watch ? watch_fd(m->watch) : -1, .events = POLLIN};
@@ -75,7 +77,7 @@ void mirror_ring(struct mirror *m)
         uint64_t one = 1;
 
         if (write(m->bell, &one, sizeof(one)) == -1)
-                return; /* it rings already */
+                return; /* The eventfd is signaled already. */
 }
 
 void mirror_say(struct mirror *m, const char *format, ...)

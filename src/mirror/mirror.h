@@ -1,5 +1,8 @@
-/* mirror.h - haven-mirror's two roles: the owner tells its tree (lead.c), everybody else follows (follow.c). Each
- * runs in a thread of its own, one at a time; main.c starts and ends them as the core wants it. */
+/* The state that the threads of haven-mirror share, and its two roles. The primary publishes its tree
+ * (lead.c), and a replica applies the primary's changes (follow.c). One role runs at a time, in its own
+ * thread; main.c starts and stops it as haven-core requests.
+ *
+ * docs/mirror-rules.md defines the terms, and the rules M1 to M31 that the comments cite. */
 #pragma once
 
 #include "base/ip.h"
@@ -19,100 +22,112 @@
 #define MIRROR_TEXT  512
 #define MIRROR_ASKED 16
 
-/* What is said of a mirror, for the core and for people. */
+/* The status of a mirror, for haven-core and for operators. Times are from mirror_now_ms(). */
 struct mirror_is {
-        struct stamp reach;  /* this copy is whole up to here; {0}: it is no copy yet */
-        uint64_t unfinished; /* files that it lacks of what the owner has told */
-        int64_t level_ms;    /* CLOCK_BOOTTIME: it had all that the owner had then; 0: not since we started */
-        int64_t received_ms; /* likewise, all that the owner had published */
-        int64_t heard_ms;    /* and when the owner was heard last; set by mirror_set() */
+        struct stamp reach; /* the replication position; {0} before the initial synchronization is complete */
+        uint64_t unfinished; /* published entries that this replica has not applied */
+        int64_t level_ms; /* the replica has every change made up to this time; 0 if never since the start */
+        int64_t received_ms; /* the replica has every change published up to this time */
+        int64_t heard_ms;    /* when the last message from the primary arrived; set by mirror_set() */
         uint64_t files;
-        uint64_t kept_aside;     /* since the process began */
-        char text[MIRROR_TEXT];  /* what hinders it; "": nothing */
-        char lacks[MIRROR_TEXT]; /* one of the files that cannot be here, and why; "": none */
-        char left[MIRROR_TEXT];  /* what is not mirrored; "": nothing */
+        uint64_t kept_aside;     /* files quarantined since the process started */
+        char text[MIRROR_TEXT];  /* the current error or obstacle, or "" */
+        char lacks[MIRROR_TEXT]; /* one of the files that the replica cannot get, with the reason, or "" */
+        char left[MIRROR_TEXT];  /* a notice about a path that is not replicated, or "" */
 };
 
 struct mirror {
-        char node[64], epoch[24]; /* this one's name; of the owner */
-        struct ip owner;          /* whom to follow; family 0: nobody */
-        size_t node_count;        /* on a server that is no node: one of these is the owner */
+        char node[64], epoch[24]; /* this node's name, and the primary's epoch */
+        struct ip owner;          /* the primary's address; family 0 if there is none */
+        /* on a receiver, the number of `nodes`, one of which is the primary; 0 on a node */
+        size_t node_count;
         struct ip nodes[MIRROR_ASKED];
         uint16_t port;
         uint32_t id;
         uint8_t secret[WIRE_SECRET];
-        struct mirror_options options; /* constant */
-        struct exclude exclude;        /* belongs to the thread of the role */
+        struct mirror_options options; /* constant after startup */
+        struct exclude exclude;        /* used only by the role's thread */
 
         struct tree tree;
         const char *manifest_path;
         struct manifest *manifest;
         uint8_t seed[HASH_SEED];
-        struct hash *hash; /* NULL: no owner has been heard yet, nor is this one */
+        struct hash *hash; /* NULL until this node has become the primary or received a seed from one */
         struct busy *busy;
-        struct watch *watch; /* NULL: there are only looks */
+        struct watch *watch; /* NULL if file events are unavailable */
         struct serve *serve;
         struct marks marks;
-        struct trash *trash; /* each of these three may be NULL */
+        struct trash *trash; /* this and the next two pointers may be NULL */
         struct deletions *deletions;
         struct on_change *on_change;
-        bool looked; /* as a whole, since the tree was opened */
+        bool looked; /* the whole tree has been scanned since it was opened */
         _Atomic uint64_t
-                opened; /* the newest timeline that this node began; 0: none, or another was followed since */
+                /* the newest timeline that this node began; 0 if none, or if it has replicated another
+                 * since */
+                opened;
 
-        atomic_bool stop;                /* the role ends as soon as it can, */
-        atomic_bool finish;              /* the owner's in good order: everybody has everything, */
-        _Atomic uint32_t settle_ms;      /* or has had so much time for it */
-        _Atomic int64_t loss_ms;         /* the setting */
+        atomic_bool stop;                /* the role must end as soon as possible */
+        atomic_bool finish;              /* the primary must end once the replicas have caught up */
+        _Atomic uint32_t settle_ms;      /* how long the primary waits for that */
+        _Atomic int64_t loss_ms;         /* the setting `loss` */
         _Atomic int64_t scanned_ms;      /* when the primary's scans last made progress */
         atomic_bool wake;                /* a request waits for the primary's thread (lead_requests.h) */
         atomic_bool connected;           /* the primary has accepted this replica */
         struct mirror_handover handover; /* written by the primary's thread; valid once that has ended */
 
-        pthread_mutex_t lock; /* of what follows */
-        int line;             /* another descriptor of the follower's connection; -1: there is none */
+        pthread_mutex_t lock; /* protects the following fields */
+        int line;             /* duplicate of the replica's socket, for mirror_stop(); -1 if there is none */
         struct mirror_is is;
-        int bell; /* an eventfd, rung when `is` has news */
+        int bell; /* an eventfd that wakes the main thread when `is` has changed */
 };
 
+/* Returns CLOCK_BOOTTIME in ms. */
 int64_t mirror_now_ms(void);
-/* Ends the role as soon as it can, also one that waits for an owner who is dead. */
+/* Makes the role end as soon as possible, even if it is waiting for a primary that has failed. */
 void mirror_stop(struct mirror *m);
-/* Of the follower: `fd` can be interrupted from now on; -1: nothing can. */
+/* Registers the replica's socket, so that mirror_stop() can interrupt it. -1 unregisters the socket. */
 void mirror_hang_on(struct mirror *m, int fd);
-/* Waits for something in the tree, the end of the role or of the time. */
+/* Waits up to `ms` for a file event, a request or the end of the role. */
 void mirror_wait(struct mirror *m, int ms);
-/* There is news for the core. */
+/* Wakes the main thread, which then sends the status to haven-core. */
 void mirror_ring(struct mirror *m);
-/* Takes `is.text` and rings. */
+/* Sets `is.text`, and wakes the main thread if the text has changed. */
 void mirror_say(struct mirror *m, const char *format, ...) __attribute__((format(printf, 2, 3)));
 void mirror_set(struct mirror *m, const struct mirror_is *is);
 
-/* account.c: what this copy contains, over changes of roles and crashes. Each in a transaction of its own. */
-/* The hash that all copies share. `seed` NULL: as it was; false: there was none. */
+/* --- account.c: the tree's history. Unless noted, each function runs its own transaction. --- */
+/* Sets up the content hash that all nodes share. A different `seed` resets the manifest, and NULL uses the
+ * stored seed. Returns false if no hash is available. */
 bool account_seed(struct mirror *m, const uint8_t *seed);
-/* M22: after a reboot, compares the files that this node published as primary after its last sync with the disk. Needs `m->hash`. */
+/* After a reboot, verifies on disk the files that this node published as primary after its last sync (M22).
+ * Requires `m->hash`. */
 struct mirror_reboot account_verify(struct mirror *m);
-/* Where this copy is, with what a run as the owner has left. */
+/* Returns the tree's position, including the result of an earlier run as primary. */
 struct stamp account_reach(struct mirror *m);
-/* That becomes part of what this copy contains (M7, M9), which waits for the disk. */
+/* Adds an earlier run as primary to the tree's history, and returns the history (M7, M9). Waits for a sync of
+ * the file system. */
 void account_settle(struct mirror *m, struct lines *ret_mine);
-/* The tree is not there. Its disk may come back without what nobody has synced, and that is no change of the owner's (M9). */
+/* Records that the tree is unavailable. Its disk may come back without unsynced data, and those losses must
+ * not count as changes by the primary (M9). */
 void account_away(struct mirror *m);
-/* Empties a damaged manifest, so that the next scan fills it again. The position is kept if it is readable. 0 or a negative errno. */
+/* Empties a damaged manifest, so that the next scan fills it again. The position is kept if it is readable.
+ * Returns 0 or a negative errno. */
 int account_rebuild(struct mirror *m);
-/* Whether the entries have been rebuilt, and neither published nor compared with the primary's since. */
+/* Returns true if the entries have been rebuilt, and have since been neither published nor compared with the
+ * primary's. */
 bool account_is_rebuilt(struct mirror *m);
-/* Inside of the transaction that ends a primary's first scan. Rebuilt entries do not show what the disk has lost, so the timeline
- * contains no earlier one, and the replicas quarantine every file that differs. */
+/* Clears the history after a rebuild (M28). Must be called in the transaction that ends a primary's first
+ * scan. Rebuilt entries do not show what the disk has lost, so the timeline contains no earlier one, and the
+ * replicas quarantine every file that differs. */
 void account_publish_rebuilt(struct mirror *m, struct lines *past);
-/* A replica has compared all entries with the primary's. */
+/* Records that this replica has compared all entries with the primary's. */
 void account_compared(struct mirror *m);
-/* Opens a timeline: 0 or a negative errno. `*ret_before`: the one with which it goes on, for only this node's process has begun
- * anew under its epoch; 0: there is none. */
+/* Begins a new timeline, with a higher number than `heard`. If only this process has restarted within the
+ * same epoch, `*ret_before` is the timeline that the new one continues; otherwise it is 0. Returns 0 or a
+ * negative errno. */
 int account_open(struct mirror *m, uint64_t heard, uint64_t *ret_line, struct lines *ret_past,
                  uint64_t *ret_before);
 
-/* lead.h, follow.h: both end with `stop`. */
+/* The main functions of the two roles (lead.h, follow.h). Both return when `stop` is set. */
 void lead_run(struct mirror *m);
 void follow_run(struct mirror *m);

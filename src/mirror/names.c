@@ -1,3 +1,5 @@
+/* Records renames and missing files by path hash, so that replicas keep the older versions of a lost file
+ * under its former names (M9). */
 #include "mirror/names.h"
 
 #include <string.h>
@@ -30,7 +32,8 @@ void names_arrive(struct look *l, const char *dir, const struct row *r)
                 manifest_former_follow(l->manifest, &f, r->inode);
 }
 
-/* It may have been seen at its new name already; one is enough, for a file is lost under all of its names. */
+/* The scan may already have seen the file under its new name. Recording one other name suffices, because a
+ * file is lost under all of its names at once. */
 void names_part(struct look *l, const char *dir, const struct row *r)
 {
         struct content c = {.version = l->version, .born = r->inode};

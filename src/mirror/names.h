@@ -1,12 +1,13 @@
-/* names.h - what files were called before (M9): for the looks, inside of a transaction. */
+/* Tracks the former names of files (M9). Scans call these functions within a transaction. */
 #pragma once
 
 #include "mirror/look.h"
 
-/* It is nowhere, and has replaced no older state of that file, also under the names that it had before. */
+/* Records that the file's content is missing. The content then supersedes no older version of the file, under
+ * either its current or its former names. */
 void names_lack(struct look *l, const char *dir, const struct row *r);
-/* The owner's file is new at that name. The copies are to know where it was, for one of them is the next owner; what it was called
- * before that, they know. */
+/* Records that a file has appeared under a new name on the primary. The replicas learn the previous name,
+ * because one of them will be the next primary; they already know the earlier names. */
 void names_arrive(struct look *l, const char *dir, const struct row *r);
-/* The owner's file is no more at that name. */
+/* Records that a file has lost its name on the primary. */
 void names_part(struct look *l, const char *dir, const struct row *r);

@@ -1,4 +1,5 @@
-/* A marker file beside the manifest exists while a run is owed, so that a restart of haven-mirror does not lose the run. */
+/* Runs the on-change command in a background thread, and retries it until it succeeds. A marker file next to
+ * the manifest exists while a run is due, so that a restart of haven-mirror does not lose the run. */
 #include "mirror/on_change.h"
 
 #include "base/log.h"
@@ -19,7 +20,7 @@
 #define PROBLEM        "mirror-on-change-failed"
 #define POLL_MS        50
 #define TIMEOUT_MS     300000
-#define LONGEST_DELAYS 15 /* if changes never pause, the command runs after so many times the delay */
+#define LONGEST_DELAYS 15 /* if changes never pause, the command runs after this multiple of the delay */
 #define RETRY_FIRST_MS 10000
 #define RETRY_LAST_MS  600000
 #define OUTPUT_SIZE    160
@@ -29,14 +30,15 @@ struct on_change {
         char marker[sizeof(((struct mirror_settings *)0)->manifest) + 16];
         char command[MIRROR_COMMAND_BYTES], *argv[MIRROR_COMMAND_BYTES + 1];
 
-        pthread_mutex_t lock; /* of the rest */
+        pthread_mutex_t lock; /* protects the following fields */
         pthread_cond_t news;
         bool in_batch, overdue;
-        int64_t first_ms, last_ms; /* of the changes since the last run began; 0: there are none */
-        int64_t retry_ms;          /* when a failed run is repeated; 0: the last run has not failed */
+        /* times of the first and last change since the last run began; 0 if none */
+        int64_t first_ms, last_ms;
+        int64_t retry_ms; /* when to repeat a failed run; 0 if the last run succeeded */
 };
 
-/* --- one run --- */
+/* --- Running the command --- */
 
 /* The last line that the command has printed. */
 struct output {
@@ -59,7 +61,8 @@ static void add_output(struct output *o, const char *bytes, size_t n)
         o->line[o->used] = '\0';
 }
 
-/* Runs in the child of a process with threads, so it makes only system calls. A failure of execve() is written to `failure`. */
+/* Executes the command in the child. The parent has threads, so only system calls are safe here. If execve()
+ * fails, its errno is written to `failure`. */
 static _Noreturn void execute(char *const *argv, char *const *environment, int output, int failure)
 {
         int null = open("/dev/null", O_RDONLY | O_CLOEXEC);
@@ -79,7 +82,7 @@ static _Noreturn void execute(char *const *argv, char *const *environment, int o
         _exit(write(failure, &error, sizeof(error)) == -1 ? 126 : 127);
 }
 
-/* The process ID, or a negative errno. */
+/* Starts the command. Returns its process ID or a negative errno. */
 static pid_t spawn(const struct on_change *o, int output)
 {
         char path[] = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
@@ -104,7 +107,8 @@ static pid_t spawn(const struct on_change *o, int output)
         return error ? -error : pid;
 }
 
-/* Does not wait for the end of the output, because a daemon that the command has started may hold the pipe. False: timeout. */
+/* Waits for the command to exit, or kills it and returns false after the timeout. The function does not wait
+ * for the end of the output, because a daemon that the command has started may hold the pipe open. */
 static bool await_exit(pid_t pid, int fd, struct output *output, int *ret_status)
 {
         struct pollfd p = {.fd = fd, .events = POLLIN};
@@ -152,7 +156,7 @@ static bool run_command(const struct on_change *o, char *why, size_t size)
         return n == 0;
 }
 
-/* --- when to run --- */
+/* --- Scheduling --- */
 
 static bool is_due(const struct on_change *o, int64_t now)
 {

@@ -1,3 +1,4 @@
+/* Converts a mirror's options from the configuration, and to and from the JSON that haven-mirror receives. */
 #include "mirror/options.h"
 
 #include "base/text.h"

@@ -1,3 +1,4 @@
+/* Recognizes XFS, and ext4 with an internal journal, as file systems that preserve the order of writes. */
 #include "mirror/order.h"
 
 #include "base/text.h"
@@ -11,7 +12,8 @@
 #include <sys/vfs.h>
 #include <unistd.h>
 
-/* ext2, and an ext4 that was made without one, have none. One on a disk of its own may be ahead of what this disk has in its
+/* Returns true if the ext4 file system has an internal journal. ext2, and ext4 created without a journal,
+ * have none. An external journal does not count, because it may be ahead of data that is still in this disk's
  * cache. */
 static bool has_journal(int fd)
 {
@@ -26,7 +28,8 @@ static bool has_journal(int fd)
         const char *name = strrchr(disk, '/');
         if (!name)
                 return false;
-        text_format(path, sizeof(path), "/proc/fs/jbd2%s-8", name); /* the inode that it is in */
+        /* An internal journal is stored in inode 8. */
+        text_format(path, sizeof(path), "/proc/fs/jbd2%s-8", name);
         return access(path, F_OK) == 0;
 }
 

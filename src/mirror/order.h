@@ -1,8 +1,10 @@
-/* order.h - whether a file system keeps the order in which data and names came, over a power cut. */
+/* Determines whether a file system preserves the order of data writes and renames across a power failure
+ * (M12). */
 #pragma once
 
 #include <stdbool.h>
 
-/* Of the file system that `fd` is on: once a file's data is written out, no power cut leaves its next name without it, though
- * neither is synced. So it is where one journal has the names, and what says where the data is. */
+/* Returns true if the file system of `fd` gives this guarantee: once a file's data has been written out, a
+ * name that the file gets afterward cannot survive a power failure without the data, even with no fsync().
+ * This holds if one journal records both the names and the data locations. */
 bool order_is_kept(int fd);

@@ -1,3 +1,5 @@
+/* Recognizes the mirrored directory, and restores its mark and work area after another program has removed
+ * them. */
 #include "mirror/own_state.h"
 
 #include "base/log.h"
@@ -10,9 +12,10 @@
 
 #define IDENTITY 96
 #define REMOVAL_MS                                                                                           \
-        300 /* for a recursive removal to end; it would fail if the directories came back earlier */
+        300 /* time for a recursive removal to finish; it would fail if the directories reappeared earlier */
 
-/* The file system, the inode and its creation time. "": the file system does not record that time. */
+/* Formats the root's file system ID, inode and creation time. The result is "" if the file system does not
+ * record creation times. */
 static void identify(const struct tree *t, char identity[static IDENTITY])
 {
         struct statvfs fs;
@@ -36,7 +39,7 @@ static bool restore_mark(const struct own_state *s, const struct tree *t)
         return true;
 }
 
-/* Another node's mark is not replaced here: the disk might be a clone of that node's. */
+/* A different mark is not replaced here, because the disk might be a clone of another node's disk. */
 bool own_state_recognize(struct own_state *s, const struct tree *t, struct manifest *m, const char *found,
                          const char *known)
 {

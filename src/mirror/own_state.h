@@ -1,19 +1,21 @@
-/* own_state.h - restores the mark (M1) and the work area, which deployments with rsync or tar remove or overwrite. */
+/* Restores the tree's mark (M1) and its work area, which deployments with rsync or tar may remove or
+ * overwrite. Used by the main thread of haven-mirror. */
 #pragma once
 
 #include "mirror/manifest.h"
 #include "mirror/tree.h"
 
 struct own_state {
-        char mark[TREE_MARK];   /* of the open tree */
-        int64_t work_missed_ms; /* when the work area was first found incomplete; 0: it is complete */
+        char mark[TREE_MARK];   /* the mark of the open tree */
+        int64_t work_missed_ms; /* when the work area was first found incomplete; 0 while it is complete */
 };
 
-/* Whether the tree, which has the mark `found`, is the one that was given the mark `known`. A missing mark is restored if the directory
- * is provably the same. Outside of a transaction. */
+/* Returns true if the tree, whose mark is `found`, is the one that was given the mark `known`. A missing mark
+ * is restored if the directory is provably the same. Must be called outside of a transaction. */
 bool own_state_recognize(struct own_state *s, const struct tree *t, struct manifest *m, const char *found,
                          const char *known);
-/* An open directory cannot have become another one, so its mark is restored whatever has happened to it. */
+/* Restores the mark if it was removed or changed. This is always safe, because an open directory cannot have
+ * become a different one. */
 void own_state_keep_mark(const struct own_state *s, const struct tree *t);
-/* For the primary, which continues to replicate meanwhile. */
+/* Recreates a missing work area on the primary, without interrupting replication. */
 void own_state_keep_work(struct own_state *s, const struct tree *t);

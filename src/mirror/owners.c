@@ -1,3 +1,4 @@
+/* Sends user and group names from the primary, and maps them to local IDs on a replica. */
 #include "mirror/owners.h"
 
 #include "base/text.h"
@@ -19,9 +20,9 @@
 struct owner {
         struct owner *next;
         struct identity primary;     /* the name is "" if the ID has none */
-        enum identity_result result; /* on a replica: of the lookup of that name */
+        enum identity_result result; /* on a replica: the result of looking up that name */
         uint32_t local;
-        uint32_t number; /* 1 for the first one that was added */
+        uint32_t number; /* position in the order of addition, starting at 1 */
 };
 
 static int by_id(const void *x, const void *y)
@@ -98,14 +99,15 @@ void owners_visit_ids(const struct item *is, owners_id_fn *fn, void *user)
         map_ids(&same, fn, user);
 }
 
-/* --- the primary --- */
+/* --- On the primary --- */
 
 struct sender {
         struct owners *owners;
         struct wire *wire;
 };
 
-/* A replica that translates IDs also learns of a new ID without a name, so that it can tell that ID from a translated one. */
+/* Sends the name of an ID if it has changed. A replica that translates IDs is also sent a new ID that has no
+ * name, so that it can distinguish that ID from a translated one. */
 static void send_name(struct owners *o, struct wire *w, struct owner *owner, bool is_new)
 {
         struct identity now = {.is_group = owner->primary.is_group, .id = owner->primary.id};
@@ -170,7 +172,7 @@ void owners_send_changes(struct owners *o, struct wire *w, struct manifest *m)
         o->loaded = true;
 }
 
-/* --- a replica --- */
+/* --- On a replica --- */
 
 static uint64_t checksum(const struct owners *o, const struct owner *owner)
 {
@@ -216,7 +218,8 @@ void owners_hear(struct owners *o, struct reader *r)
         resolve(o, owner);
         if (known || !o->loaded)
                 return;
-        o->requested ^= checksum(o, owner); /* a new ID precedes the first file that uses it */
+        /* A new ID arrives before the first file that uses it, so no existing file needs translating. */
+        o->requested ^= checksum(o, owner);
         o->applied ^= checksum(o, owner);
 }
 

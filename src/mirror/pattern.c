@@ -1,3 +1,4 @@
+/* Implements gitignore(5) pattern matching for the setting `exclude`. */
 #include "mirror/pattern.h"
 
 #include "base/text.h"
@@ -5,7 +6,7 @@
 #include <ctype.h>
 #include <string.h>
 
-/* A piece of a pattern or of a path; `end` is not part of it. */
+/* A substring of a pattern or of a path; `end` is exclusive. */
 struct range {
         const char *at, *end;
 };
@@ -32,7 +33,8 @@ static unsigned char take_literal(struct range *p)
         return (unsigned char)*p->at++;
 }
 
-/* `p` begins after the opening bracket, and is advanced past the closing one. An unclosed set matches nothing. */
+/* Matches `c` against a bracket expression. `p` begins after the opening bracket, and is advanced past the
+ * closing one. An unclosed expression matches nothing. */
 static bool match_set(struct range *p, unsigned char c)
 {
         bool negated = p->at < p->end && (*p->at == '!' || *p->at == '^'), found = false;
@@ -70,7 +72,8 @@ static bool match_byte(struct range *p, unsigned char c)
         return *p->at++ == '?' || match_set(p, c);
 }
 
-/* One component. Only the last asterisk is ever retried, so no name can make the time grow exponentially. */
+/* Matches one path component. Only the last asterisk is ever retried, so no name can make the time grow
+ * exponentially. */
 static bool match_name(struct range p, struct range name)
 {
         const char *star = NULL, *retry = NULL;
@@ -93,7 +96,7 @@ static bool match_name(struct range p, struct range name)
         return p.at == p.end;
 }
 
-/* Removes the first component and its slash. */
+/* Removes the first component and its slash from `r`, and returns the component. */
 static struct range take_component(struct range *r)
 {
         const char *slash = memchr(r->at, '/', (size_t)(r->end - r->at));
@@ -108,7 +111,7 @@ static bool is_any_depth(struct range component)
         return component.end - component.at >= 2 && component.at + strspn(component.at, "*") >= component.end;
 }
 
-/* As match_name(), with components in place of bytes. */
+/* Matches a whole path in the same way as match_name(), with components in place of bytes. */
 static bool match_path(struct range p, struct range path)
 {
         const char *star = NULL;
@@ -132,7 +135,7 @@ static bool match_path(struct range p, struct range path)
         return p.at == p.end;
 }
 
-/* Trailing spaces count only after a backslash. */
+/* Removes trailing spaces, unless they are escaped with a backslash. */
 static struct range trim(struct range p)
 {
         struct range kept = {p.at, p.at};

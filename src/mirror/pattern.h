@@ -1,11 +1,13 @@
-/* pattern.h - matches paths against a list of patterns by the rules of gitignore(5). Pure. */
+/* Matches paths against a list of exclude patterns by the rules of gitignore(5). The functions have no side
+ * effects. */
 #pragma once
 
 #include <stdbool.h>
 
-/* `list` has a newline after each pattern. `path` is relative to the root of the tree. The last matching pattern decides. */
+/* Returns true if the patterns exclude this entry itself. `list` has a newline after each pattern, and `path`
+ * is relative to the root of the tree. The last matching pattern decides. */
 bool pattern_excludes_entry(const char *list, const char *path, bool is_directory);
-/* Also true if a directory above the path is excluded. */
+/* Returns true if the patterns exclude the entry or one of its ancestors. */
 bool pattern_excludes(const char *list, const char *path, bool is_directory);
-/* Whether `after` certainly excludes every path that `before` excludes. */
+/* Returns true if the list `after` is certain to exclude every path that `before` excludes. */
 bool pattern_covers(const char *after, const char *before);

@@ -1,3 +1,4 @@
+/* Keeps the primary's files with unpublished changes in a hash table (M20). */
 #include "mirror/pending.h"
 
 #include "base/text.h"
@@ -6,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* The link that points to the file, or the end of its bucket. */
+/* Returns the link that points to the file's entry, or the NULL link at the end of its bucket. */
 static struct pending_file **find(struct pending *p, const char *path)
 {
         struct pending_file **at = &p->bucket[text_id(path) % PENDING_BUCKETS];
@@ -31,7 +32,7 @@ bool pending_add(struct pending *p, const char *dir, const char *name, enum pend
         char path[ITEM_PATH];
 
         if (!item_path(dir, name, path))
-                return true; /* too long to be replicated */
+                return true; /* The path is too long to be replicated. */
         struct pending_file **at = find(p, path);
         if (!*at) {
                 size_t size = strlen(path) + 1;

@@ -1,4 +1,5 @@
-/* pending.h - files with changes that the primary has seen but not published. They count as replication lag (M20). */
+/* Tracks the files with changes that the primary has seen but not yet published. These changes count as
+ * replication lag (M20). */
 #pragma once
 
 #include <stdbool.h>
@@ -7,7 +8,7 @@
 
 #define PENDING_BUCKETS 256
 
-/* The scan that comes back to the file: that of look.again, or that of look.resting. */
+/* Says which scan retries the file: the scan of look.again, or the scan of look.resting. */
 enum pending_kind { PENDING_AGAIN = 1, PENDING_RESTING = 2 };
 
 struct pending_file {
@@ -23,15 +24,16 @@ struct pending {
         struct pending_file *bucket[PENDING_BUCKETS];
 };
 
-/* A file that is listed already keeps its time. False: out of memory. */
+/* Adds a file. A file that is already listed keeps its time. Returns false if out of memory. */
 bool pending_add(struct pending *p, const char *dir, const char *name, enum pending_kind kind,
                  int64_t since_ms);
 void pending_remove(struct pending *p, const char *dir, const char *name);
-/* The time of a listed file, or `otherwise`. */
+/* Returns `since_ms` of a listed file, or `otherwise` if it is not listed. */
 int64_t pending_since(struct pending *p, const char *path, int64_t otherwise);
-/* Enclose a scan of all files of these `kinds`. A file that the scan does not add again has disappeared, and is removed. */
+/* These two functions enclose a scan of all files of the given `kinds`. A file that the scan does not add
+ * again has disappeared, and is removed. */
 void pending_scan_begin(struct pending *p, unsigned kinds);
 void pending_scan_end(struct pending *p);
-/* NULL: there is none. */
+/* Returns the file with the oldest unpublished change, or NULL. */
 const struct pending_file *pending_oldest(const struct pending *p);
 void pending_clear(struct pending *p);

@@ -1,3 +1,4 @@
+/* Fetches a large unpublished file in slices between a replica's batches. */
 #include "mirror/prefetch.h"
 
 #include "base/text.h"
@@ -9,12 +10,13 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#define SLICE_LEAST    (64U << 10) /* bytes */
-#define SLICE_MOST     (16U << 20)
-#define SLICE_MS       100  /* that a slice should take at most */
-#define REPLACEABLE_MS 1000 /* without an announcement, after which another file may take the place */
+#define SLICE_LEAST (64U << 10) /* minimum slice size in bytes */
+#define SLICE_MOST  (16U << 20)
+#define SLICE_MS    100 /* maximum time that a slice should take */
+/* time without an announcement after which another file may be prefetched instead */
+#define REPLACEABLE_MS 1000
 #define EXPIRED_MS                                                                                           \
-        30000 /* after which the data is dropped; a renamed file is published only after it was hashed */
+        30000 /* time after which the data is dropped; long, because a renamed file is hashed before it is published */
 
 static void drop_data(struct prefetch *p)
 {
@@ -55,7 +57,7 @@ void prefetch_hear(struct follow *f, struct reader *r)
                 prefetch_drop(p);
                 p->slice = SLICE_LEAST;
         }
-        if (u.file.size < p->size) /* it was truncated */
+        if (u.file.size < p->size) /* The file was truncated. */
                 abandon(p);
         p->upload = u;
         p->announced = true;
@@ -67,7 +69,8 @@ bool prefetch_is_due(const struct prefetch *p)
         return p->announced && !p->abandoned && p->upload.file.size >= p->size + SLICE_LEAST;
 }
 
-/* A guess must not take the space that published files need. */
+/* Returns true if the disk has room for twice the file. Prefetching must not take the space that published
+ * files need. */
 static bool has_room(const struct follow *f)
 {
         struct statvfs fs;
@@ -76,7 +79,8 @@ static bool has_room(const struct follow *f)
                (uint64_t)fs.f_bavail * fs.f_frsize / 2 >= f->prefetch.upload.file.size;
 }
 
-/* Appends the bytes up to `end`. The file has a hole if they do not all arrive, and a hole is often filled later. */
+/* Appends the bytes up to `end`. Fails if some of them do not arrive: the file then has a hole, and a hole is
+ * often filled later. */
 static int fetch(struct follow *f, int fd, uint64_t end)
 {
         struct prefetch *p = &f->prefetch;
@@ -135,12 +139,13 @@ int prefetch_continue(struct follow *f)
                 prefetch_drop(p);
         if (f->copy.full || (prefetch_is_due(p) && !has_room(f)))
                 abandon(p);
-        if (f->copy.unfinished > 0) /* published files come first */
+        if (f->copy.unfinished > 0) /* Published files take priority. */
                 p->announced = false;
         if (!prefetch_is_due(p))
                 return 0;
         int error = fetch_slice(f);
-        /* A file that was renamed meanwhile is not announced again, and its data is still of use. */
+        /* Keep the data after -ESTALE: a file that was renamed in the meantime is not announced again, but
+         * its data is still useful. */
         if (error)
                 p->abandoned = true;
         if (error && error != -ESTALE)
@@ -161,7 +166,7 @@ int prefetch_take(void *user, const struct wanted *w, uint64_t *ret_size)
         bool usable = hash_resume(f->copy.hash, p->hash) && ftruncate(fd, (off_t)p->size) == 0;
         *ret_size = p->size;
         if (usable)
-                p->size = 0; /* the descriptor is the caller's */
+                p->size = 0; /* The caller now owns the descriptor. */
         prefetch_drop(p);
         return usable ? fd : -ENOENT;
 }

@@ -1,7 +1,8 @@
-/* prefetch.h - a replica fetches the beginning of a large file while the file is still being written on the primary (upload.h).
+/* Lets a replica fetch the beginning of a large file while the file is still being written on the primary
+ * (upload.h).
  *
- * The data is only a guess at a future content. It is stored in a file without a name, and counts for nothing until the primary has
- * published a file and the completed data has that file's hash (M12). */
+ * The data is only a guess at the future content, and is stored in an unnamed file. It is used only after the
+ * primary has published the file, and only if the completed data has the published hash (M12). */
 #pragma once
 
 #include "mirror/say.h"
@@ -9,22 +10,24 @@
 struct follow;
 
 struct prefetch {
-        struct say_upload upload; /* as it was last announced; its name is "" if there is none */
-        bool announced;           /* by the last answer */
+        struct say_upload upload; /* the last announcement; its name is "" if there is none */
+        bool announced;           /* the last reply announced the file */
         int64_t announced_ms;
         bool abandoned; /* this file is not tried again */
         int fd;         /* valid if `size` is not 0 */
         uint64_t size;
-        uint8_t hash[MIRROR_HASH]; /* of the data so far, for hash_resume() */
-        uint64_t slice;            /* bytes of the next request */
+        uint8_t hash[MIRROR_HASH]; /* hash of the data so far, for hash_resume() */
+        uint64_t slice;            /* size of the next request in bytes */
 };
 
-/* A SAY_UPLOAD message. */
+/* Processes a SAY_UPLOAD message. */
 void prefetch_hear(struct follow *f, struct reader *r);
-/* Whether prefetch_continue() has something to fetch, so that the next request must not wait for news. */
+/* Returns true if prefetch_continue() has something to fetch. The next request must then not wait for
+ * changes. */
 bool prefetch_is_due(const struct prefetch *p);
-/* After a batch: fetches a slice that is short enough not to delay the next batch noticeably. 0 or -ENOTCONN. */
+/* Fetches the next slice after a batch. A slice is short enough not to delay the next batch noticeably.
+ * Returns 0 or -ENOTCONN. */
 int prefetch_continue(struct follow *f);
-/* copy_owner.prefetched */
+/* Implements copy_owner.prefetched. */
 int prefetch_take(void *user, const struct wanted *w, uint64_t *ret_size);
 void prefetch_drop(struct prefetch *p);

@@ -1,3 +1,4 @@
+/* Keeps the process-wide list of problems, which the main thread includes in each status message. */
 #include "mirror/problems.h"
 
 #include "base/text.h"

@@ -1,3 +1,5 @@
+/* The parent process on a receiver: starts, supervises and stops one haven-mirror for each mirrored
+ * directory. */
 #include "mirror/receive.h"
 
 #include "base/log.h"
@@ -22,8 +24,8 @@
 
 #define FILE_DEFAULT  "/etc/haven/mirror.conf"
 #define STATE_DEFAULT "/var/lib/haven-mirror"
-#define AGAIN         1000 /* ms until one that has ended is started again */
-#define ENDS_WITHIN   100  /* tenths of a second */
+#define AGAIN         1000 /* minimum ms between two starts of a child */
+#define ENDS_WITHIN   100  /* time to wait for a child to exit, in tenths of a second */
 
 static const char usage[] =
         "Usage: haven-mirror [-c FILE] [--state-dir DIR]\n"
@@ -35,12 +37,12 @@ static const char usage[] =
         "      --state-dir DIR    directory for the replication state (default: " STATE_DEFAULT
         ")\n      --force DIRECTORY  declare that DIRECTORY is on a new disk and must be copied again from the primary\n  -h, --help             print this help and exit\n\nSee haven-mirror(8).\n";
 
-/* One haven-mirror. */
+/* One child process. */
 struct keeper {
         const struct receive_tree *tree;
-        int socket; /* -1: it does not run */
+        int socket; /* -1 if the child is not running */
         pid_t pid;
-        int64_t start_at; /* ms */
+        int64_t start_at; /* earliest time of the next start, in ms */
         char text[MIRROR_TALK_MAX / 64];
 };
 
@@ -59,7 +61,7 @@ static int64_t now_ms(void)
         return t.tv_sec * 1000LL + t.tv_nsec / 1000000;
 }
 
-/* As sd_notify(3), without its library in every process. */
+/* Works like sd_notify(3), but avoids loading libsystemd into every haven-mirror process. */
 static void tell_systemd(const char *text)
 {
         struct sockaddr_un to = {.sun_family = AF_UNIX};
@@ -79,7 +81,7 @@ static void tell_systemd(const char *text)
         close(fd);
 }
 
-/* --- one of them --- */
+/* --- One child process --- */
 
 static void give_orders(struct keeper *k)
 {
@@ -88,7 +90,8 @@ static void give_orders(struct keeper *k)
         struct mirror_settings s = {.port = t->port, .options = t->options};
         struct mirror_want w = {.goal = MIRROR_FOLLOW, .order = 1};
 
-        text_copy(s.cluster, sizeof(s.cluster), "-"); /* for the mark: it is in the mirror's name */
+        /* This only goes into the tree's mark; the real cluster name is part of the mirror's name. */
+        text_copy(s.cluster, sizeof(s.cluster), "-");
         text_copy(s.node, sizeof(s.node), self.file.receiver);
         text_copy(s.path, sizeof(s.path), t->path);
         text_copy(s.name, sizeof(s.name), t->name);
@@ -111,8 +114,10 @@ static _Noreturn void become_one(int socket)
 
         sigemptyset(&none);
         sigprocmask(SIG_SETMASK, &none, NULL);
-        setenv("HAVEN_RELEASE", HAVEN_VERSION, 1); /* src/child/helper.c */
-        setpgid(0, 0); /* whoever ends us from a terminal means us: it tidies up at the end of its socket */
+        setenv("HAVEN_RELEASE", HAVEN_VERSION, 1); /* src/child/helper.c checks this variable. */
+        /* A signal from the terminal should reach only the parent. The child cleans up when its socket is
+         * closed. */
+        setpgid(0, 0);
         if (socket == MIRROR_FD)
                 fcntl(socket, F_SETFD, 0);
         else
@@ -174,7 +179,7 @@ static void tell_all(void)
         tell_systemd(text);
 }
 
-/* False: it has ended. */
+/* Processes one status message from the child. Returns false if the child has exited. */
 static bool hear(struct keeper *k)
 {
         static char text[MIRROR_TALK_MAX];
@@ -195,7 +200,7 @@ static bool hear(struct keeper *k)
         return true;
 }
 
-/* --- all of them --- */
+/* --- The main loop --- */
 
 static void on_signal(int number)
 {

@@ -1,4 +1,4 @@
-/* What `haven files --receiver` prints:
+/* Parses a receiver's configuration file, which `haven files --receiver` generates:
  *
  *     receiver = web3
  *     mirror /srv/www {
@@ -48,7 +48,7 @@ static void take_owners(struct tree *t, const struct entry *e, struct receive_tr
         }
 }
 
-/* The setting of a node's mirror section that has this name in a receiver's file, or NULL. */
+/* Returns the setting of a node's mirror section that has this name in a receiver's file, or NULL. */
 static const struct word *find_option(const char *name)
 {
         const struct word *w;
@@ -105,7 +105,8 @@ static void take_setting(struct tree *t, const struct entry *e, struct receive_t
                 if (strlen(text) != 64 || text[strspn(text, "0123456789abcdef")])
                         tree_mistake(
                                 t, e->place,
-                                "key: expected 64 hexadecimal digits; copy the key from the output of 'haven files --receiver NAME'"); /* not quoted */
+                                /* The message must not quote the secret key. */
+                                "key: expected 64 hexadecimal digits; copy the key from the output of 'haven files --receiver NAME'");
                 else
                         text_copy(to->secret, sizeof(to->secret), text);
         } else if (strcmp(e->word, "port") == 0) {

@@ -1,14 +1,15 @@
+/* Detects renamed and replaced files during the primary's scans (M25, M26). */
 #include "mirror/renames.h"
 
 #include "mirror/copy_update.h"
 
 #include <string.h>
 
-/* The name under which the manifest knows an inode. */
+/* A search for the name under which the manifest knows an inode. */
 struct former_row {
-        const char *dir, *name; /* not this one */
+        const char *dir, *name; /* a name that does not count as a match */
         bool found;
-        struct row row; /* without its name and extended attributes */
+        struct row row; /* a shallow copy; its name and extended attributes are not valid */
 };
 
 static bool take_first(void *user, const char *dir, const struct row *r)
@@ -20,7 +21,8 @@ static bool take_first(void *user, const char *dir, const struct row *r)
         return false;
 }
 
-/* A replica links to a file that has several names without help. */
+/* Finds the row of a renamed file. Files with several hard links are ignored, because a replica links to
+ * those anyway. */
 static bool find_former(struct look *l, uint64_t inode, uint64_t size, struct former_row *f)
 {
         if (l->line && !l->inherits)
@@ -44,7 +46,7 @@ void renames_arrive(struct look *l, struct row *r)
                 return;
         bool same = item_same_content(&f.row.is, &r->is);
         l->renamed |= same || f.row.is.size >= COPY_LARGE / 2;
-        if (same) /* the content is not new, so it is not sent with the entry */
+        if (same) /* The content is not new, so it is not sent inline with the entry. */
                 r->born = f.row.stamp.line == l->line && f.row.born < r->born ? f.row.born : 0;
 }
 

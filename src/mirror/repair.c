@@ -1,3 +1,4 @@
+/* Decides how each damaged file is repaired, and passes the repairs to the role's thread in batches (M27). */
 #include "mirror/repair.h"
 
 #include "base/log.h"
@@ -13,7 +14,7 @@
 #define BATCH_BYTES   (64 << 20)
 #define POLL_US       20000
 #define TAKEN_WITHIN  30000  /* ms that a batch waits for the role's thread */
-#define PUBLISH_EVERY 300000 /* ms at least between two timelines that are begun automatically */
+#define PUBLISH_EVERY 300000 /* minimum ms between two timelines that automatic repairs begin */
 #define IN_FLIGHT     5000   /* ms that a comparison waits for files that are being transferred */
 
 enum action { ACTION_NONE, ACTION_RESTORE, ACTION_PUBLISH };
@@ -27,14 +28,15 @@ struct batch {
 };
 
 static struct {
-        pthread_mutex_t submitter; /* one thread repairs at a time */
+        pthread_mutex_t submitter; /* ensures that only one thread repairs at a time */
         _Atomic int64_t publish_at;
-        _Atomic(struct batch *) batch; /* until the role's thread takes it */
+        _Atomic(struct batch *) batch; /* the submitted batch, until the role's thread takes it */
         atomic_bool done;
-        _Atomic uint64_t requested, compared, missing; /* of comparisons */
+        /* tickets requested and completed, and the result of the last comparison */
+        _Atomic uint64_t requested, compared, missing;
 } shared = {.submitter = PTHREAD_MUTEX_INITIALIZER};
 
-/* --- submitting --- */
+/* --- Submitting repairs --- */
 
 static enum action choose_action(const struct damage *d, enum mirror_goal role, bool requested,
                                  const char **ret_why)
@@ -54,7 +56,7 @@ static bool withdraw(struct batch *b)
         return atomic_compare_exchange_strong(&shared.batch, &b, NULL);
 }
 
-/* False: the role's thread has not taken the batch. */
+/* Submits the batch and waits until it is done. Returns false if the role's thread did not take it. */
 static bool submit(struct checker *c, struct batch *b)
 {
         int64_t deadline = mirror_now_ms() + TAKEN_WITHIN;
@@ -78,7 +80,8 @@ static bool submit(struct checker *c, struct batch *b)
         return taken;
 }
 
-/* A new timeline is expensive, so all files that are to be published form one batch. */
+/* Submits all files that need the action `b->action`. A new timeline is expensive, so all files to be
+ * published form one batch. */
 static void run_action(struct checker *c, struct batch *b, const struct request_node *node, const char *path,
                        bool requested)
 {
@@ -144,9 +147,10 @@ bool repair_has_compared(uint64_t ticket, uint64_t *ret_missing)
         return compared;
 }
 
-/* --- in the role's thread --- */
+/* --- In the role's thread --- */
 
-/* A batch that was prepared for another role is ended without any work. */
+/* Takes the submitted batch, if any. A batch that was prepared for another role is marked as done without any
+ * work. */
 static const struct batch *take_batch(enum mirror_goal role)
 {
         const struct batch *b = atomic_exchange(&shared.batch, NULL);
@@ -189,7 +193,8 @@ static void restore_on_primary(struct lead *l, const struct batch *b)
         l->kept_aside += c.kept_aside;
 }
 
-/* Replicas learn which versions to keep when a timeline begins (M9). */
+/* Republishes the batch's files in a new timeline, because replicas learn which versions to keep only when a
+ * timeline begins (M9). */
 static void publish(struct lead *l, const struct batch *b)
 {
         struct mirror *m = l->m;
@@ -231,7 +236,8 @@ void repair_on_primary(struct lead *l)
         shared.done = true;
 }
 
-/* The content comes over the replication connection, which receivers and primaries of earlier releases also have. */
+/* Fetches the recorded content from the primary. This uses the replication connection, because receivers and
+ * primaries of earlier releases support no requests (request.h). */
 static int receive_content(struct follow *f, const struct damage *d, int fd)
 {
         struct wanted w = {.is = {.kind = ITEM_FILE, .size = d->size}};

@@ -1,7 +1,7 @@
-/* The primary fetches an intact content from a replica.
+/* Lets the primary fetch the intact content of a damaged file from a replica.
  *
- * The request has the members "checksum" and "size". Each row of the reply has "offset" and "data" (base64), or is empty and only shows
- * that the replica is working. Zeros are not sent. */
+ * The request has the members "checksum" and "size". Each row of the reply has "offset" and "data" (base64),
+ * or is an empty keepalive. Zeros are not sent. */
 #include "mirror/repair.h"
 
 #include "base/text.h"
@@ -15,11 +15,11 @@
 #define BLOCK      32768
 #define BASE64     sodium_base64_VARIANT_ORIGINAL
 #define CANDIDATES 8
-#define KEEPALIVE  2000  /* ms */
-#define SILENCE    30000 /* ms */
+#define KEEPALIVE  2000  /* ms between keepalive rows */
+#define SILENCE    30000 /* timeout for the next row, in ms */
 #define POLL_MS    200
 
-/* --- on the replica --- */
+/* --- On the replica --- */
 
 struct sender {
         struct mirror_request *request;
@@ -123,7 +123,7 @@ void repair_serve_content(struct mirror_request *r)
         checker_close(&c);
 }
 
-/* --- on the primary --- */
+/* --- On the primary --- */
 
 static bool wait_for_row(struct checker *c, struct wire *call)
 {
@@ -147,7 +147,8 @@ static int write_row(struct checker *c, const json_t *row, int fd, uint64_t size
         return copy_write(fd, c->buffer, n, offset);
 }
 
-/* 0, or a negative errno. -ESTALE: that node has not sent the content. */
+/* Receives the content into `fd` and verifies it. Returns 0, -ESTALE if the node has not sent the right
+ * content, or another negative errno. */
 static int receive_content(struct checker *c, struct wire *call, const struct damage *d, int fd)
 {
         int error = ftruncate(fd, 0) == -1 || ftruncate(fd, (off_t)d->size) == -1 ? -errno : 0;
@@ -168,7 +169,7 @@ static int receive_content(struct checker *c, struct wire *call, const struct da
         return error ? error : memcmp(hash, d->recorded, MIRROR_HASH) == 0 ? 0 : -ESTALE;
 }
 
-/* -EHOSTUNREACH: the node has not accepted the request. */
+/* Requests the content from one node. Returns -EHOSTUNREACH if the node has not accepted the request. */
 static int fetch_from(struct checker *c, const char *address, const struct damage *d, int fd)
 {
         char hex[2 * MIRROR_HASH + 1], why[REQUEST_ERROR];

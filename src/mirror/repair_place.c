@@ -1,4 +1,4 @@
-/* The changes that a repair makes to the tree and to the manifest. */
+/* Applies a repair to the tree and to the manifest, in the role's thread (M27). */
 #include "mirror/repair.h"
 
 #include "base/text.h"
@@ -68,7 +68,8 @@ int repair_open_replacement(const struct tree *t, const struct damage *d)
         return open_replacement(t, d->inode, O_RDONLY);
 }
 
-/* A name that is not replaced, and a process that writes, would continue to use the damaged file. */
+/* Returns the reason why the damaged file cannot be replaced now, or NULL. A hard link that is not replaced,
+ * or a process that is writing, would continue to use the damaged file. */
 static const char *check_old(const struct copy *c, const char *dir, const struct row *r, size_t names,
                              bool primary, struct stat *ret_stat)
 {
@@ -107,7 +108,8 @@ static int replace_name(struct copy *c, const char *dir, const struct row *r, in
         return error;
 }
 
-/* The check comes after the sync, so that an exchange rarely has to be undone. */
+/* Sets the replacement's attributes, syncs it, and then checks the old file. The check comes last, so that an
+ * exchange rarely has to be undone. */
 static const char *prepare(const struct copy *c, const char *dir, const struct row *r, int fd, size_t names,
                            bool primary, struct stat *ret_old)
 {
@@ -118,8 +120,8 @@ static const char *prepare(const struct copy *c, const char *dir, const struct r
         return error ? strerror(-error) : check_old(c, dir, r, names, primary, ret_old);
 }
 
-/* Every link and unlink has changed the ctime of the new file. On the primary, an application may already have written to the file, so
- * the next scan reads it. */
+/* Records the replacement's inode and ctime, which every link and unlink has changed. On the primary, an
+ * application may already have written to the file, so the ctime is cleared and the next scan reads it. */
 static void note_new_file(struct copy *c, const char *dir, const char *name, bool primary)
 {
         int parent = tree_directory(c->tree, dir);
@@ -131,8 +133,9 @@ static void note_new_file(struct copy *c, const char *dir, const char *name, boo
                 close(parent);
 }
 
-/* Without a ctime, the old file is unknown to the manifest. It is therefore quarantined (M13), and is not taken for a hard link to the
- * new one. */
+/* Replaces each name of the damaged file. The ctime in its rows is cleared first, which makes the old file
+ * unknown to the manifest. The old file is therefore quarantined (M13), and is not mistaken for a hard link
+ * to the new one. */
 static int replace_names(struct copy *c, const struct damage *d, const struct marks *names, int fd,
                          struct marks *rescan)
 {
@@ -166,7 +169,8 @@ static int replace_names(struct copy *c, const struct damage *d, const struct ma
         return error;
 }
 
-/* A directory may have been replaced since the last scan. That leaves no trace on a file that was in it. */
+/* Returns true if all names still refer to the recorded inode. A directory may have been replaced since the
+ * last scan, which leaves no trace on the files that were in it. */
 static bool has_all_names(const struct copy *c, const struct marks *names)
 {
         bool has = true;
@@ -218,7 +222,7 @@ void repair_republish(struct look *l, const struct damage *d)
                 if (!manifest_get(l->manifest, names.dir[i], marks_name(names.dir[i]), &r))
                         continue;
                 manifest_found(l->manifest, names.dir[i], r.name, r.inode, 0);
-                r.stamp.version++; /* replicas keep the versions before this one */
+                r.stamp.version++; /* Replicas keep the versions that are older than this stamp. */
                 names_lack(l, names.dir[i], &r);
                 row_done(&r);
         }

@@ -1,3 +1,5 @@
+/* Combines the configured nodes and receivers with the state of their connections, for request handlers on
+ * the primary. */
 #include "mirror/replicas.h"
 
 #include "base/text.h"
@@ -21,7 +23,8 @@ size_t replicas_of(const struct mirror_request *r, struct replica ret[static REP
         size_t connections = serve_receivers(r->m->serve, connected);
         size_t count = add_names(r->settings->receivers, ret, add_names(r->node.want.others, ret, 0));
 
-        /* a replica that has reconnected may still have its old connection, too */
+        /* Use the newest connection, because a replica that has reconnected may still have its old one
+         * too. */
         for (size_t i = 0; i < count; i++)
                 for (size_t k = 0; k < connections; k++)
                         if (strcmp(connected[k].node, ret[i].name) == 0 &&

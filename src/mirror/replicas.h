@@ -1,4 +1,5 @@
-/* replicas.h - on the primary: every node and receiver that is to have the files, whether or not it is connected. */
+/* Lists, on the primary, every node and receiver that should have the files, whether or not it is
+ * connected. */
 #pragma once
 
 #include "mirror/request.h"
@@ -8,8 +9,8 @@
 struct replica {
         char name[64];
         bool connected;
-        struct receiver state; /* if it is connected */
+        struct receiver state; /* valid if `connected` is set */
 };
 
-/* Returns their number. The order depends only on the request. */
+/* Fills `ret` and returns the number of replicas. Their order is the same in every call for one request. */
 size_t replicas_of(const struct mirror_request *r, struct replica ret[static REPLICAS_MAX]);

@@ -1,3 +1,4 @@
+/* Accepts requests from `haven mirror` and from other nodes, and runs or forwards each in its own thread. */
 #include "mirror/request.h"
 
 #include "base/log.h"
@@ -26,7 +27,7 @@ _Static_assert(REQUEST_MESSAGE <= WIRE_CONTENT, "a message must fit the connecti
 static struct {
         struct mirror *m;
         const struct mirror_settings *settings;
-        pthread_mutex_t lock; /* of `node` */
+        pthread_mutex_t lock; /* protects `node` */
         struct request_node node;
         atomic_int clients;
 } server = {.lock = PTHREAD_MUTEX_INITIALIZER};
@@ -45,9 +46,9 @@ void request_get_node(struct request_node *ret_node)
         pthread_mutex_unlock(&server.lock);
 }
 
-/* --- messages --- */
+/* --- Messages --- */
 
-/* Sends to `wire`, or to `fd` if that is NULL. */
+/* Sends the message to `wire`, or to `fd` if `wire` is NULL. */
 static int send_json(struct wire *wire, int fd, const json_t *message)
 {
         char text[REQUEST_MESSAGE];
@@ -100,7 +101,7 @@ bool request_reply(struct mirror_request *r, json_t *row)
         return !r->closed;
 }
 
-/* A client sends nothing after its request, so a readable socket has been closed. */
+/* A client sends nothing after its request, so a readable socket means that the client has closed it. */
 bool request_is_cancelled(struct mirror_request *r)
 {
         struct pollfd p = {.fd = r->fd, .events = POLLIN};
@@ -119,7 +120,7 @@ bool request_open_tree(struct mirror_request *r, struct tree *ret_tree)
         return tree_open(r->settings->path, ret_tree, why) == 0 || request_fail(r, "%s", why);
 }
 
-/* --- calling another node --- */
+/* --- Calling another node --- */
 
 static int connect_to(const char *address, uint16_t port)
 {
@@ -181,7 +182,7 @@ json_t *request_call_next(struct wire *call, struct mirror_request *origin, char
         return row;
 }
 
-/* --- serving --- */
+/* --- Serving requests --- */
 
 static void forward(struct mirror_request *r, const char *address, json_t *arguments)
 {
@@ -194,7 +195,8 @@ static void forward(struct mirror_request *r, const char *address, json_t *argum
         wire_close(call);
 }
 
-/* The address of the node that has to run the request, or "" for this node. */
+/* Sets `address` to that of the node that must run the request, or to "" for this node. Returns false if the
+ * request has failed. */
 static bool find_target(struct mirror_request *r, char address[static IP_TEXT])
 {
         const char *named = json_string_value(json_object_get(r->arguments, "address"));
@@ -315,7 +317,7 @@ static void admit(int fd)
         close(fd);
 }
 
-/* A socket file that was deleted is created again. */
+/* Accepts local clients, and recreates the socket file if it was deleted. */
 static void *accept_clients(void *user)
 {
         const struct mirror_settings *s = server.settings;

@@ -1,3 +1,4 @@
+/* Implements the request socket and the encoding of file names, for both `haven mirror` and haven-mirror. */
 #include "mirror/request_format.h"
 
 #include "base/text.h"
@@ -31,7 +32,8 @@ static bool connect_to(int fd, const struct sockaddr_un *address)
         return connect(fd, (const struct sockaddr *)address, sizeof(*address)) == 0;
 }
 
-/* The path of the run directory might be too long for a socket address, so the address names a descriptor of the directory. */
+/* The path of the run directory might be too long for a socket address, so the address refers to the
+ * directory through /proc/self/fd. */
 static int open_socket(const char *run_dir, const char *directory,
                        bool (*attach)(int fd, const struct sockaddr_un *address))
 {

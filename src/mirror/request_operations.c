@@ -1,4 +1,4 @@
-/* The operations that haven-mirror runs on request. */
+/* Maps the operation names in requests to their handlers in haven-mirror. */
 #include "mirror/request.h"
 
 #include "base/text.h"

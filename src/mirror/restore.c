@@ -1,7 +1,8 @@
-/* The primary asks every node which deleted files it keeps, chooses one version of each path, and fetches those that do not exist.
+/* Handles `haven mirror restore` on the primary. The primary asks every node which deleted files it keeps,
+ * chooses one version of each path, and fetches those that do not exist.
  *
- * The reply has a row for each such path, with "path", "node", "state" (restored, exists or failed) and, if the administrator has to
- * act, "reason". */
+ * The reply has a row for each such path, with "path", "node", "state" (restored, exists or failed) and, if
+ * the administrator has to act, "reason". */
 #include "mirror/deleted.h"
 
 #include "base/log.h"
@@ -12,17 +13,17 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define BATCH_BYTES 8000 /* of the IDs in one request, which may grow fourfold as JSON */
+#define BATCH_BYTES 8000 /* maximum total size of the IDs in one request; they may grow fourfold as JSON */
 #define ID_OVERHEAD 8
 
 struct candidate {
         char *id;
-        const char *path; /* the end of `id` */
+        const char *path; /* points into `id` */
         size_t node;      /* index into the argument "nodes" */
         bool directory;
         bool optional; /* a directory that was not deleted; it is needed only for entries below it */
         int64_t deleted_ns, mtime, inode;
-        const struct candidate *link; /* an earlier one that is the same file, or NULL */
+        const struct candidate *link; /* an earlier candidate that is a hard link to the same file, or NULL */
         bool restored, failed;
         struct restored_file file;
 };
@@ -75,7 +76,8 @@ static bool add_candidate(struct restore *s, size_t node, const json_t *row)
         return copy != NULL;
 }
 
-/* The other nodes' files are restored even if one node does not answer, but the operation fails. */
+/* Collects one node's candidates. If the node does not answer, the other nodes' files are still restored, but
+ * the operation fails. */
 static void ask_node(struct restore *s, size_t node)
 {
         struct mirror_request *r = s->request;
@@ -98,7 +100,8 @@ static void ask_node(struct restore *s, size_t node)
         json_decref(arguments);
 }
 
-/* By path, then by node, with each node's latest deletion first. A directory sorts before its entries. */
+/* Sorts by path, then by node, with each node's latest deletion first. A directory sorts before its
+ * entries. */
 static int compare_candidates(const void *a, const void *b)
 {
         const struct candidate *x = a, *y = b;
@@ -110,7 +113,8 @@ static int compare_candidates(const void *a, const void *b)
                                               : strcmp(y->id, x->id);
 }
 
-/* A node that was offline deletes its outdated version later than the others, so between nodes the modification time decides. */
+/* Keeps one candidate for each path. Between nodes, the mtime decides, because a node that was offline
+ * deletes its outdated version later than the others. */
 static void choose(struct restore *s)
 {
         size_t kept = 0, node = 0;
@@ -146,7 +150,8 @@ static struct candidate *find_candidate(const struct restore *s, const char *pat
         return bsearch(path, s->candidate, s->count, sizeof(*s->candidate), compare_path);
 }
 
-/* Going backward visits the entries of a directory before the directory. */
+/* Drops the optional directories that have nothing to restore below them. Iterating backward visits a
+ * directory's entries before the directory. */
 static void drop_unneeded_parents(struct restore *s)
 {
         char path[ITEM_PATH];
@@ -234,7 +239,8 @@ static void report(struct restore *s, struct candidate *c, int error, const char
                          : explain(error));
 }
 
-/* Nothing takes the place of a directory that has failed, so that a later restore can still create it with its own attributes. */
+/* Creates the missing parent directories whose attributes are unknown. A directory whose restore has failed
+ * is not created, so that a later restore can still create it with its own attributes. */
 static void make_unknown_parents(struct restore *s, const struct candidate *c)
 {
         char path[ITEM_PATH];
@@ -263,7 +269,7 @@ static bool may_continue(struct restore *s)
         return !request_is_cancelled(s->request);
 }
 
-/* Fetches the candidates from `first` on that are to come from the same node. Returns the index after the last one. */
+/* Fetches consecutive candidates of one node, starting at `first`. Returns the index after the last one. */
 static size_t fetch_batch(struct restore *s, size_t first)
 {
         struct candidate *c = s->candidate;

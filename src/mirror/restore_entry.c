@@ -1,3 +1,5 @@
+/* Creates restored files, links and directories on the primary, and guards against users who change the
+ * directories at the same time. */
 #include "mirror/restore_entry.h"
 
 #include "mirror/copy.h"
@@ -26,7 +28,8 @@ bool restore_exists(const struct tree *tree, const char *path)
         return exists;
 }
 
-/* The owner of the parent could have renamed another user's directory to the name of the new one. */
+/* Returns true if `fd` is the directory that was just created. The owner of the parent could have renamed
+ * another user's directory to that name. */
 static bool is_new_directory(int fd, const char *name)
 {
         struct listing names = {0};
@@ -65,7 +68,8 @@ int restore_private_directory(struct mirror *m, const struct tree *tree, const c
         return error;
 }
 
-/* The owner of the directory could replace the link meanwhile, so it is changed through a descriptor. */
+/* Creates a symbolic link. Its owner is set through a descriptor, because the owner of the directory could
+ * replace the link in the meantime. */
 static int make_link(int at, const char *name, const struct item *is)
 {
         int64_t rest = (is->mtime % NS + NS) % NS;
@@ -90,7 +94,7 @@ static int make_link(int at, const char *name, const struct item *is)
         return error;
 }
 
-/* The file appears only when it is complete and on disk. */
+/* Gives the restored file its name, after the file is complete and on disk. */
 static int publish_file(int fd, int at, const char *name, const struct item *is,
                         struct restored_file *ret_file)
 {
@@ -105,7 +109,8 @@ static int publish_file(int fd, int at, const char *name, const struct item *is,
         return copy_name_file(fd, at, name);
 }
 
-/* Returns the tag of the first message that does not name an owner, or 0 if the connection is lost. */
+/* Processes SAY_OWNER messages. Returns the tag of the first other message, or 0 if the connection is
+ * lost. */
 static uint8_t receive_owners(struct wire *call, struct owners *owners, struct reader *ret_message)
 {
         uint8_t tag;
@@ -118,7 +123,7 @@ static uint8_t receive_owners(struct wire *call, struct owners *owners, struct r
         return 0;
 }
 
-/* Reads up to the end of the entry, even after an `error`. */
+/* Writes the entry's content to `fd`. Reads to the end of the entry even after an error. */
 static int receive_content(struct wire *call, int fd, int error)
 {
         struct reader message;
@@ -179,7 +184,8 @@ int restore_receive(struct mirror *m, const struct tree *tree, struct wire *call
         return error;
 }
 
-/* The owner of the first directory could have replaced the file, and might have no access to the second one. */
+/* Links the restored file after verifying its identity. The owner of the first directory could have replaced
+ * the file, and might have no access to the second directory. */
 static int link_restored(int from, const char *from_name, const struct restored_file *file, int at,
                          const char *name)
 {

@@ -1,4 +1,4 @@
-/* restore_entry.h - creates restored entries in the primary's directory. Nothing that exists is ever replaced.
+/* Creates restored entries in the primary's tree. An existing entry is never replaced (M30).
  *
  * The functions return 0 or a negative errno; -EEXIST means that the name is in use. */
 #pragma once
@@ -15,14 +15,16 @@ struct restored_file {
         uid_t uid;
 };
 
-/* Reads one entry of a `fetch-deleted` reply (deleted.h), and creates it as `path`. -ENOTCONN: the connection is
- * lost. `ret_file` is set only for a regular file. `why` is set only with -ESRCH, which means that the owner is in doubt. */
+/* Reads one entry of a `fetch-deleted` reply (deleted.h), and creates it as `path`. Returns -ENOTCONN if the
+ * connection is lost. Returns -ESRCH, with the reason in `why`, if the file's owner is uncertain. `ret_file`
+ * is set only for a regular file. */
 int restore_receive(struct mirror *m, const struct tree *tree, struct wire *call, struct owners *owners,
                     const char *path, struct restored_file *ret_file, char why[static RESTORE_WHY]);
-/* Creates `path` as another name of the file `existing`. -ESTALE: that name no longer refers to `file`. */
+/* Creates `path` as a hard link to the file `existing`. Returns -ESTALE if that name no longer refers to
+ * `file`. */
 int restore_link(struct mirror *m, const struct tree *tree, const char *existing,
                  const struct restored_file *file, const char *path);
-/* Creates a directory whose owner and mode are unknown, so that only root can enter it. */
+/* Creates a directory whose owner and mode are unknown. Only root can enter it. */
 int restore_private_directory(struct mirror *m, const struct tree *tree, const char *path);
-/* Whether the name is in use. */
+/* Returns true if the name is in use. */
 bool restore_exists(const struct tree *tree, const char *path);

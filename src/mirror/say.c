@@ -1,3 +1,4 @@
+/* Encodes and decodes the messages of the replication protocol. */
 #include "mirror/say.h"
 
 #include "base/text.h"
@@ -5,7 +6,7 @@
 
 #include <string.h>
 
-/* Names as they are on the disk, which need be no text. */
+/* Writes a file name as raw bytes, because it need not be valid text. */
 static void put_name(struct writer *w, const char *name)
 {
         size_t n = strlen(name);
@@ -185,7 +186,7 @@ void hear_ask(struct reader *r, struct say_ask *ret)
         ret->patience = get_u32(r);
         ret->unfinished = get_u64(r);
         ret->reach = get_u64(r);
-        ret->along = reader_left(r) ? get_u32(r) : 0; /* 0.1.0 does not say it */
+        ret->along = reader_left(r) ? get_u32(r) : 0; /* Release 0.1.0 does not send this field. */
         r->failed |= ret->after > INT64_MAX;
 }
 

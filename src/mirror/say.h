@@ -1,5 +1,9 @@
-/* say.h - what owner and receiver of a mirror say to each other (wire.h). The receiver asks, the owner answers,
- * in order. What a later release adds stands at the end of a message, or has a tag of its own. */
+/* The replication protocol between a replica and the primary, carried by wire.h. The replica sends requests,
+ * and the primary replies in order. The say_*() functions encode messages, and the hear_*() functions decode
+ * them.
+ *
+ * For compatibility between releases, a new field goes at the end of a message, or into a message with a new
+ * tag. */
 #pragma once
 
 #include "config/mirror.h"
@@ -9,34 +13,36 @@
 #include "mirror/wire.h"
 
 enum say {
-        SAY_HELLO = 1, /* receiver: node, epoch of the owner that it means, newest timeline that it knows */
-        SAY_REFUSED,   /* why: not now */
-        SAY_WELCOME,   /* line, floor, the seed of hashes, what the timeline contains */
-        SAY_WANTING,   /* a hash: the owner should have it and has not */
-        SAY_READY,     /* that was all */
-        SAY_ASK,       /* what is new since that version; how the receiver is */
+        SAY_HELLO = 1, /* replica: its name, the expected epoch, and the newest timeline that it knows */
+        SAY_REFUSED,   /* primary: the reason why it cannot serve the replica now */
+        SAY_WELCOME,   /* primary: its timeline, history and hash seed */
+        SAY_WANTING,   /* primary: the hash of a content that it is missing (M9) */
+        SAY_READY,     /* primary: end of the handshake */
+        SAY_ASK,       /* replica: its progress, and a request for the changes after a version */
+        /* primary: one entry of the manifest */
         SAY_ENTRY,
-        SAY_LEFT, /* a content that is out of the owner's sight, and the version in which it was born */
-        SAY_TOLD, /* up to which version all is told; and up to which nothing is out of sight */
-        SAY_GET,  /* a file, so many bytes of it */
+        SAY_LEFT, /* primary: a content that is out of sight, and the version in which it appeared */
+        SAY_TOLD, /* primary: end of the reply to SAY_ASK; see struct say_told */
+        SAY_GET,  /* replica: request for a file, up to a given size */
+        /* primary: file data with its offset */
         SAY_BYTES,
-        SAY_GOT,   /* the end of it; 0: whole */
-        SAY_SUMS,  /* as CHUNKS, for fixed blocks: the hash of each SAY_PIECE */
-        SAY_SUM,   /* some of them, in order; GOT ends them */
-        SAY_PART,  /* as GET, from an offset on */
-        SAY_ALONG, /* the whole content of the file whose ENTRY was the last, unasked */
-        SAY_ROOT,  /* mode, owner and attributes of the tree's own directory */
-        SAY_CHUNKS, /* as GET, for a large file of which the receiver has an older one: what pieces it is made of (chunk.h) */
-        SAY_CHUNK, /* hash and size of some of them, in order; GOT ends them */
-        SAY_FORMER, /* the hash of a name, and of one that its file had before: for who may be the owner next */
-        SAY_OWNER,  /* a user or group ID and its name on the primary; only with SAY_KNOWS_OWNERS */
-        SAY_UPLOAD, /* a large file that is not published yet (upload.h); only with SAY_PREFETCHES */
+        SAY_GOT,    /* primary: end of the reply about a file; 0 means complete */
+        SAY_SUMS,   /* replica: like SAY_CHUNKS, but for the hashes of fixed blocks of SAY_PIECE bytes */
+        SAY_SUM,    /* primary: some of these hashes, in order; SAY_GOT ends the list */
+        SAY_PART,   /* replica: like SAY_GET, but starting at an offset */
+        SAY_ALONG,  /* primary: the inline content of the file in the preceding SAY_ENTRY */
+        SAY_ROOT,   /* primary: mode, owner and attributes of the root directory */
+        SAY_CHUNKS, /* replica: request for the chunk list of a large file, for a delta transfer (chunk.h) */
+        SAY_CHUNK,  /* primary: hashes and sizes of some chunks, in order; SAY_GOT ends the list */
+        SAY_FORMER, /* primary: a rename (struct former), which the next primary must know */
+        SAY_OWNER,  /* primary: a user or group ID and its name; only with SAY_KNOWS_OWNERS */
+        SAY_UPLOAD, /* primary: a large file that is not published yet (upload.h); only with SAY_PREFETCHES */
 };
 
-#define SAY_PIECE   (1 << 16) /* bytes */
-#define SAY_AT_ONCE 2048      /* hashes in one message */
+#define SAY_PIECE   (1 << 16) /* block size for SAY_SUMS, in bytes */
+#define SAY_AT_ONCE 2048      /* maximum number of hashes in one message */
 #define SAY_WHY     256
-#define SAY_SMALL   32768 /* bytes of a file that comes along, at most */
+#define SAY_SMALL   32768 /* maximum size of a file that is sent inline */
 
 /* Bits of say_hello.features. Earlier releases send none. */
 #define SAY_KNOWS_OWNERS   1U
@@ -55,38 +61,41 @@ struct say_welcome {
         uint64_t line, floor;
         uint8_t seed[HASH_SEED];
         struct lines past;
-        bool cuts;       /* answers CHUNKS */
-        uint64_t before; /* the timeline of the same owner with which it goes on; 0: none */
+        bool cuts;       /* the primary supports SAY_CHUNKS */
+        uint64_t before; /* the same primary's timeline that this one continues, or 0 */
         char exclude
                 [MIRROR_EXCLUDE_BYTES]; /* the primary's patterns; earlier releases neither send nor read them */
 };
 struct say_ask {
+        /* send the changes after this version */
         uint64_t after;
-        bool all;            /* not only what is new */
-        uint32_t patience;   /* ms that the answer may wait for news */
-        uint64_t unfinished; /* files that the receiver does not have yet */
-        uint64_t reach;      /* its copy is whole up to here */
-        uint32_t along;      /* bytes of small files that may come with their news, together */
+        bool all;            /* send the full listing instead of only the changes */
+        uint32_t patience;   /* ms for which the primary may delay its reply to wait for changes */
+        uint64_t unfinished; /* number of entries that the replica has not applied yet */
+        uint64_t reach;      /* the replica's position in the current timeline */
+        uint32_t along;      /* maximum total bytes of inline content in the reply */
 };
 struct say_told {
+        /* all changes up to `version` have been sent; no content is out of sight up to `sight` */
         uint64_t version, sight;
+        /* the reply was a full listing */
         bool all;
-        /* Optional, at the end of the message. Earlier releases neither send nor read them. */
+        /* The following fields are optional. Earlier releases neither send nor read them. */
         uint32_t unpublished_ms; /* age of the oldest change that `version` does not cover (M20) */
-        char why[SAY_WHY];       /* why it is not published; may be "" */
+        char why[SAY_WHY];       /* why that change is not published; may be "" */
 };
 struct say_get {
         char dir[ITEM_PATH], name[ITEM_NAME];
-        uint64_t size;   /* how far it is wanted, */
-        uint64_t offset; /* and from where on; PART */
+        uint64_t size;   /* end of the requested range */
+        uint64_t offset; /* start of the requested range, for SAY_PART */
 };
 struct say_upload {
-        struct say_get file; /* with its present size */
+        struct say_get file; /* the file with its current size */
         uint64_t inode;
 };
 
 void say_hello(struct wire *w, const struct say_hello *h);
-/* `seed`: of the hashes with which it will answer soon, or NULL. */
+/* `seed` is the hash seed that the primary will use once it is ready, or NULL. */
 void say_refused(struct wire *w, const char *why, const uint8_t *seed);
 void say_welcome(struct wire *w, const struct say_welcome *s);
 void say_hash(struct wire *w, enum say tag, const struct content *c);
@@ -94,22 +103,22 @@ void say_former(struct wire *w, const struct former *f);
 void say_owner(struct wire *w, const struct identity *i);
 void say_ready(struct wire *w);
 void say_ask(struct wire *w, const struct say_ask *a);
-/* `replaced`: as in struct wanted. Earlier releases neither send nor read it. */
+/* `replaced` is as in struct wanted. Earlier releases neither send nor read it. */
 void say_entry(struct wire *w, const char *dir, const struct row *r, bool replaced);
 void say_told(struct wire *w, const struct say_told *t);
-/* GET, SUMS or PART. */
+/* `tag` is SAY_GET, SAY_PART, SAY_SUMS or SAY_CHUNKS. */
 void say_get(struct wire *w, enum say tag, const struct say_get *g);
 void say_upload(struct wire *w, const struct say_upload *u);
 void say_sum(struct wire *w, const uint8_t *hashes, size_t count);
 #define SAY_CHUNK_SIZE (MIRROR_HASH + 4)
-/* So many times that size. */
+/* `chunks` holds `count` records of SAY_CHUNK_SIZE bytes. */
 void say_chunk(struct wire *w, const uint8_t *chunks, size_t count);
 void say_bytes(struct wire *w, uint64_t offset, const void *bytes, size_t n);
 void say_along(struct wire *w, const void *bytes, size_t n);
 void say_root(struct wire *w, const struct item *is);
 void say_got(struct wire *w, bool whole);
 
-/* Each fails the reader for what nobody says. */
+/* Each of the following functions makes the reader fail if the message is invalid. */
 void hear_hello(struct reader *r, struct say_hello *ret);
 void hear_text(struct reader *r, char *text, size_t size);
 void hear_welcome(struct reader *r, struct say_welcome *ret);
@@ -117,10 +126,10 @@ void hear_hash(struct reader *r, struct content *ret);
 void hear_former(struct reader *r, struct former *ret);
 void hear_owner(struct reader *r, struct identity *ret);
 void hear_ask(struct reader *r, struct say_ask *ret);
-/* The item is the caller's unless it fails. A name is there all the same if it could be here: a later release tells what this
- * one does not know. */
+/* On success, the caller must release the item. After a failure, `name` is still set if the path is valid,
+ * because a later release may send an item that this one cannot decode. */
 void hear_entry(struct reader *r, struct wanted *ret);
 void hear_told(struct reader *r, struct say_told *ret);
-void hear_root(struct reader *r, struct item *ret); /* the caller's unless it fails */
+void hear_root(struct reader *r, struct item *ret); /* On success, the caller must release the item. */
 void hear_get(struct reader *r, struct say_get *ret);
 void hear_upload(struct reader *r, struct say_upload *ret);

@@ -1,3 +1,5 @@
+/* Distinguishes damage from changes during a scan, and protects the replicas' intact versions of damaged
+ * files (M27). */
 #include "mirror/screen.h"
 
 #include "base/log.h"
@@ -10,8 +12,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#define MARGIN        500   /* ms between an event and the scan that it causes */
-#define LINKED_MARGIN 60000 /* the other names of a file are scanned later */
+#define MARGIN        500   /* allowance in ms between a file event and the scan that it causes */
+#define LINKED_MARGIN 60000 /* the allowance for hard links, whose other names are scanned later */
 
 struct predecessor {
         const struct item *now;
@@ -33,7 +35,8 @@ static bool find_predecessor(void *user, const char *dir, const struct row *r)
         return !p->published;
 }
 
-/* A program may rewrite a file and restore its modification time. Only the absence of write events rules that out. */
+/* Returns true if the changed content is certainly damage. A program may rewrite a file and restore its
+ * mtime, and only the absence of write events rules that out. */
 static bool is_certain_damage(struct look *l, int at, const char *name, bool linked)
 {
         const struct pending_file *oldest = pending_oldest(&l->pending);
@@ -43,7 +46,8 @@ static bool is_certain_damage(struct look *l, int at, const char *name, bool lin
         if (fd == -1)
                 return false;
         bool corrupt = damage_classify(fd) == DAMAGE_CORRUPT;
-        watch_read(l->watch, l->events); /* not into `again`, whose changes may be older than `after_ms` */
+        /* The events must not go into `again`, whose changes may be older than `after_ms`. */
+        watch_read(l->watch, l->events);
         corrupt = corrupt &&
                   writes_none_since(watch_writes(l->watch), fd, since - (linked ? LINKED_MARGIN : MARGIN));
         close(fd);
@@ -55,7 +59,8 @@ static bool find_new_damage(struct look *l, int fd, const char *name, const stru
 {
         struct predecessor p = {.now = is};
 
-        if (!l->watch || is->mtime == item_time(&st->st_ctim)) /* the last change was a write */
+        /* Equal mtime and ctime mean that the last change was a write. */
+        if (!l->watch || is->mtime == item_time(&st->st_ctim))
                 return false;
         manifest_with_inode(l->manifest, st->st_ino, find_predecessor, &p);
         if (!p.found || p.published || !is_certain_damage(l, fd, name, p.linked || st->st_nlink > 1))
@@ -70,7 +75,9 @@ static bool find_new_damage(struct look *l, int fd, const char *name, const stru
         return true;
 }
 
-/* Damage can read differently each time. A rebuilt manifest has no entry that would keep the scan from reading the file again. */
+/* Returns true if the file is already listed as damaged. Damaged data can read differently each time, and a
+ * rebuilt manifest has no row that would keep the scan from rereading the file. An unchanged ctime therefore
+ * suffices after a rebuild. */
 static bool is_listed(struct look *l, const struct stat *st, const struct item *is, struct damage *ret)
 {
         return damage_get(st->st_ino, ret) && ret->size == is->size &&
@@ -87,7 +94,8 @@ void screen_content(struct look *l, int fd, const char *dir, const char *name, c
         if ((!known && (!at_rest || !find_new_damage(l, fd, name, st, is, &d))) ||
             !item_path(dir, name, d.path))
                 return;
-        if (l->line && d.kind == DAMAGE_AMBIGUOUS && d.mtime != is->mtime) { /* touch confirms the content */
+        /* Touching the file confirms its content. */
+        if (l->line && d.kind == DAMAGE_AMBIGUOUS && d.mtime != is->mtime) {
                 d.kind = DAMAGE_UNRECORDED;
                 d.automatic = true;
                 d.failure[0] = '\0';
@@ -141,12 +149,13 @@ static bool protect_name(void *user, const char *dir, const struct row *r)
         p->found = true;
         memcpy(intact.hash, r->is.hash, MIRROR_HASH);
         manifest_content_add(p->look->manifest, CONTENT_LACKED, &intact);
-        next.stamp.version++; /* replicas keep the versions before this one */
+        next.stamp.version++; /* Replicas keep the versions that are older than this stamp. */
         names_lack(p->look, dir, &next);
         return true;
 }
 
-/* Whether `is` supersedes the recorded content of a damaged file with that inode. `is` is NULL for a deletion. */
+/* Returns true if `is` supersedes the recorded content of a damaged file with this inode, and records that
+ * content as missing (M9). `is` is NULL for a deletion. */
 static bool protect(struct look *l, uint64_t inode, const struct item *is)
 {
         struct protection p = {.look = l};
@@ -168,7 +177,8 @@ bool screen_withholds(struct look *l, const struct row *old, const struct stat *
         if (!l->line || damage_count() == 0)
                 return false;
         bool supersedes = protect(l, st->st_ino, is);
-        if (old && old->is.kind == ITEM_FILE && old->inode != st->st_ino) /* as by sed -i */
+        /* The file was replaced by a new inode, as `sed -i` does. */
+        if (old && old->is.kind == ITEM_FILE && old->inode != st->st_ino)
                 supersedes |= protect(l, old->inode, is);
         if (!supersedes || l->opening)
                 return false;
@@ -177,9 +187,9 @@ bool screen_withholds(struct look *l, const struct row *old, const struct stat *
 }
 
 struct removal {
-        char path[ITEM_PATH]; /* of the file or directory that is gone */
-        bool affected;        /* the damaged file had that name, or a name below it */
-        bool present;         /* it still has another name */
+        char path[ITEM_PATH]; /* the file or directory that is gone */
+        bool affected;        /* the damaged file had that path, or a path below it */
+        bool present;         /* the damaged file still has another name */
 };
 
 static bool classify_name(void *user, const char *dir, const struct row *r)

@@ -1,3 +1,5 @@
+/* Runs two background threads: one verifies all files periodically, and the other reports and repairs the
+ * damage that is found. */
 #include "mirror/scrub.h"
 
 #include "base/file.h"
@@ -10,13 +12,13 @@
 #include <time.h>
 #include <unistd.h>
 
-#define FIRST_PASS_S  600  /* at most, after the first start */
-#define SAVE_EVERY    5000 /* ms, like the following */
+#define FIRST_PASS_S  600  /* maximum delay of the first pass after the first start */
+#define SAVE_EVERY    5000 /* this and the following four intervals are in ms */
 #define PROBE_EVERY   500
 #define REVIEW_EVERY  5000
 #define RETRY_FIRST   5000
 #define RETRY_LONGEST 600000
-#define BURST_US      100000 /* of unused rate that may be caught up on */
+#define BURST_US      100000 /* maximum unused time that the rate limit lets a worker make up */
 #define SUSPECTS      16
 #define FETCHES       256
 
@@ -24,11 +26,11 @@ static struct {
         const struct mirror *m;
         const char *directory;
         _Atomic int64_t ended;
-        pthread_mutex_t lock; /* of `suspects` */
+        pthread_mutex_t lock; /* protects `suspects` */
         struct marks suspects;
 } scrub = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
-/* --- files --- */
+/* --- State files --- */
 
 static json_t *load(const char *suffix)
 {
@@ -38,7 +40,7 @@ static json_t *load(const char *suffix)
         return json_load_file(path, 0, NULL);
 }
 
-/* Takes over the reference to `json`. */
+/* Writes a state file atomically, and steals the reference to `json`. */
 static bool save(const char *suffix, json_t *json)
 {
         char path[ITEM_PATH], *text = json_dumps(json, JSON_COMPACT | JSON_SORT_KEYS);
@@ -70,7 +72,7 @@ void scrub_progress_from_json(const json_t *json, struct scrub_progress *ret)
                 ret->cursor.dir[0] = ret->cursor.name[0] = '\0';
 }
 
-/* --- both threads --- */
+/* --- Code for both threads --- */
 
 static bool is_mirroring(void)
 {
@@ -119,17 +121,18 @@ static bool open_worker(struct worker *w, uint64_t rate)
         return is_mirroring() && checker_open(&w->checker, scrub.directory, why);
 }
 
-/* --- passes --- */
+/* --- Verification passes --- */
 
 bool scrub_is_due(const struct scrub_progress *p, int64_t interval_s, int64_t now)
 {
         int64_t since = p->began ? p->began : p->created;
         int64_t wait = p->began || interval_s < FIRST_PASS_S ? interval_s : FIRST_PASS_S;
 
-        return p->running || now >= since + wait || now < since - wait; /* the clock may have been set back */
+        /* The clock may have been set back. */
+        return p->running || now >= since + wait || now < since - wait;
 }
 
-/* The stored cursor is never ahead of the files that have been checked. */
+/* Runs or resumes a pass. The stored cursor is never ahead of the files that have been checked. */
 static void run_pass(struct checker *c, struct scrub_progress *p)
 {
         int64_t saved_ms = mirror_now_ms();
@@ -193,13 +196,13 @@ int64_t scrub_last_ended(void)
         return scrub.ended;
 }
 
-/* --- known and suspected damage --- */
+/* --- Known and suspected damage --- */
 
 void scrub_note_fetch(const char *dir, const char *name, uint64_t size)
 {
         static _Thread_local struct {
                 uint32_t id, count;
-        } fetches[FETCHES]; /* each replica is served by a thread of its own */
+        } fetches[FETCHES]; /* per replica, because each is served by its own thread */
         uint32_t id = text_id(dir) * 31 + text_id(name) + (uint32_t)size;
         size_t i = id % FETCHES;
 
@@ -222,7 +225,8 @@ static void check_path(struct checker *c, const char *path, bool automatic)
         if (checker_find(c, path, &at, &r) <= 0)
                 return;
         c->automatic = automatic;
-        if (automatic && damage_get(r.inode, &d) && d.automatic) { /* reading it again would add nothing */
+        /* The damage is already due for repair, so reading the file again would add nothing. */
+        if (automatic && damage_get(r.inode, &d) && d.automatic) {
                 row_done(&r);
                 return;
         }
@@ -268,7 +272,8 @@ static bool sight(void *user, const char *dir, const struct row *r)
         return !s->unchanged;
 }
 
-/* A rebuild erases the seed with the entries, and then restores the seed together with its flag. */
+/* Returns true while the manifest may lack entries. A rebuild erases the seed with the entries, and then
+ * restores the seed together with the "rebuilt" flag. */
 static bool is_incomplete(struct manifest *m)
 {
         uint8_t seed[HASH_SEED];
@@ -291,13 +296,13 @@ void scrub_review(struct checker *c)
                         continue;
                 if (!s.same_checksum && !incomplete)
                         damage_remove(d.inode);
-                if (s.found) /* an append in place changes the checksum and keeps the damage */
+                if (s.found) /* An append in place changes the checksum but keeps the damage. */
                         check_path(c, s.path, !s.same_checksum && d.automatic);
         }
 }
 
 struct attendant {
-        uint64_t reported, saved, attempted; /* generations of the list */
+        uint64_t reported, saved, attempted; /* values of damage_generation() */
         int64_t review_at, repair_at, retry_ms;
 };
 
@@ -312,7 +317,8 @@ static void report(struct attendant *a, bool always)
                 a->saved = generation;
 }
 
-/* A repair that keeps failing is retried less and less often, because each attempt may transfer the file. */
+/* Reviews the damaged files and tries to repair them. A repair that keeps failing is retried with exponential
+ * backoff, because each attempt may transfer the file. */
 static void attend(struct attendant *a)
 {
         struct worker w;

@@ -1,6 +1,7 @@
-/* scrub.h - the background verification of this node's files, and the automatic repair of the damage that is found.
+/* Verifies this node's files in the background, and automatically repairs the damage that is found (M27).
  *
- * Two JSON files beside the manifest survive a restart: MANIFEST-scrub has the progress, and MANIFEST-damage has the list of damage.h. */
+ * Two JSON files next to the manifest survive a restart: MANIFEST-scrub has the progress, and MANIFEST-damage
+ * has the list of damaged files (damage.h). */
 #pragma once
 
 #include "mirror/checker.h"
@@ -14,16 +15,19 @@ struct scrub_progress {
 };
 
 json_t *scrub_progress_to_json(const struct scrub_progress *p);
-/* Missing members count as zero or empty. */
+/* Reads the stored progress. Missing members count as zero or empty. */
 void scrub_progress_from_json(const json_t *json, struct scrub_progress *ret);
-/* Whether a pass is to run now. */
+/* Returns true if a pass should run now. */
 bool scrub_is_due(const struct scrub_progress *p, int64_t interval_s, int64_t now);
 
-/* Loads the list of damage, and starts threads that run until the process ends. Both arguments must remain valid. */
+/* Loads the list of damaged files, and starts threads that run until the process exits. Both arguments must
+ * remain valid. */
 void scrub_start(const struct mirror *m, const char *directory);
-/* Forgets the damaged files that have been replaced or deleted, and reads those again that have been renamed or rewritten. */
+/* Removes replaced and deleted files from the list of damaged files, and rechecks those that have been
+ * renamed or rewritten. */
 void scrub_review(struct checker *c);
-/* The end of the latest complete pass. */
+/* Returns the time at which the latest complete pass ended. */
 int64_t scrub_last_ended(void);
-/* A replica asks the primary for a file's content. One that asks repeatedly may be receiving a damaged content. */
+/* Records that a replica has fetched a file from the primary. Repeated fetches suggest that the content is
+ * damaged, so the file is then verified. */
 void scrub_note_fetch(const char *dir, const char *name, uint64_t size);

@@ -1,3 +1,4 @@
+/* Derives the mirror keys of nodes and receivers with keyed BLAKE2b. */
 #include "mirror/secret.h"
 
 #include <sodium.h>
@@ -19,7 +20,8 @@ void secret_of_receiver(const uint8_t of[static SECRET_BYTES], const char *mirro
         crypto_generichash_state state;
 
         crypto_generichash_init(&state, of, SECRET_BYTES, SECRET_BYTES);
-        for (int i = 0; i < 3; i++) /* each with its end: no two lists are one text */
+        /* Include each null byte, so that different lists cannot hash the same input. */
+        for (int i = 0; i < 3; i++)
                 crypto_generichash_update(&state, (const uint8_t *)parts[i], strlen(parts[i]) + 1);
         crypto_generichash_final(&state, ret_secret, SECRET_BYTES);
         sodium_memzero(&state, sizeof(state));

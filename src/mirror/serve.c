@@ -1,3 +1,4 @@
+/* Serves the replicas' connections on the primary, and tracks how far each replica has caught up. */
 #include "mirror/serve.h"
 
 #include "base/text.h"
@@ -18,13 +19,13 @@
 #include <time.h>
 #include <unistd.h>
 
-#define PATIENCE 2000 /* ms that a question waits for news at most, */
-#define HURRY    5    /* and when all are waited for */
+#define PATIENCE 2000 /* maximum ms for which a request waits for changes */
+#define HURRY    5    /* that maximum while the primary waits for the replicas to catch up */
 
-#define WORTH_A_REASON 1000 /* ms for which a change is unpublished */
+#define WORTH_A_REASON 1000 /* ms of unpublished changes after which the reason is sent */
 
 #define MOMENTS 64
-#define MOMENT  100 /* ms between two at least */
+#define MOMENT  100 /* minimum ms between two entries of `moment` */
 
 struct serve {
         struct serve_setup setup;
@@ -32,24 +33,24 @@ struct serve {
         pthread_mutex_t lock;
         pthread_cond_t news;
         bool open;
-        bool prepared;      /* not open, and `seed` holds */
-        bool settles;       /* serve_settle() */
-        char why[TREE_WHY]; /* not open: what is told instead */
+        bool prepared;      /* `seed` is valid although `open` is false */
+        bool settles;       /* serve_settle() has been called */
+        char why[TREE_WHY]; /* the reason for refusing replicas while `open` is false */
         const struct tree *tree;
         char epoch[24];
         uint8_t seed[HASH_SEED];
         uint64_t line, floor, version, sight, heard, before;
         struct lines past;
-        struct moment { /* which version was the newest then: who has that had everything */
+        struct moment { /* ring of recent versions with their times, for computing a replica's lag */
                 uint64_t version;
-                int64_t at_ms, level_ms; /* the latter is earlier if changes were unpublished */
+                int64_t at_ms, level_ms; /* `level_ms` is earlier than `at_ms` if changes were unpublished */
         } moment[MOMENTS];
-        size_t moments;         /* so far */
-        int64_t unpublished_ms; /* serve_unpublished() */
+        size_t moments;         /* number of entries ever added to `moment` */
+        int64_t unpublished_ms; /* set by serve_unpublished() */
         char unpublished[SAY_WHY];
         struct serve_best best;
         char nodes[MIRROR_COPIES], heir[64];
-        size_t whole_count; /* who has had everything, of this timeline */
+        size_t whole_count; /* number of replicas that have been up to date in this timeline */
         char whole[RECEIVERS_MAX][64];
         struct receiver receiver[RECEIVERS_MAX];
         struct wire *wire[RECEIVERS_MAX];
@@ -110,7 +111,7 @@ void serve_pace(struct serve *s, uint64_t rate)
         s->rate = rate;
 }
 
-/* --- what the owner says of itself --- */
+/* --- Updates from the primary's thread --- */
 
 void serve_prepare(struct serve *s, const uint8_t seed[static HASH_SEED])
 {
@@ -140,7 +141,7 @@ void serve_begin(struct serve *s, const struct tree *t, const char *epoch,
         pthread_mutex_unlock(&s->lock);
 }
 
-/* The published version covers all changes that were made up to the returned time. */
+/* Returns the time up to which the published version covers all changes. */
 static int64_t published_until(const struct serve *s, int64_t now)
 {
         return s->unpublished_ms < now ? s->unpublished_ms : now;
@@ -168,7 +169,7 @@ void serve_unpublished(struct serve *s, int64_t since_ms, const char *why)
         pthread_mutex_unlock(&s->lock);
 }
 
-/* --- who has had everything --- */
+/* --- Progress of the replicas --- */
 
 struct serve_best serve_best(struct serve *s)
 {
@@ -285,7 +286,7 @@ static struct serve_settled settled(const struct serve *s, uint64_t version, uin
                 is.heir |= heir && r->reach >= version;
                 if (r->reach >= version)
                         used += text_format(have + used, sizeof(have) - used, "%s,", r->node);
-                /* retries of a file that never arrives are no progress */
+                /* Retries of a file that never arrives do not count as progress. */
                 if (heir && r->tried < version && r->active_ms > is.heir_active_ms)
                         is.heir_active_ms = r->active_ms;
         }
@@ -333,25 +334,25 @@ size_t serve_receivers(struct serve *s, struct receiver to[static RECEIVERS_MAX]
         return n;
 }
 
-/* --- one connection --- */
+/* --- One connection --- */
 
 struct connection {
         struct serve *serve;
         struct wire *wire;
-        const struct serve_guest *guest; /* NULL: it is a node */
+        const struct serve_guest *guest; /* NULL if the peer is a node */
         struct receiver *receiver;
         const struct tree *tree;
         struct manifest *manifest;
         uint64_t line;
         uint8_t seed[HASH_SEED];
-        uint64_t sight;   /* as it was told last */
-        bool informed;    /* the last answer was given after the primary's last scan */
-        uint32_t along;   /* so many bytes may still go with this answer */
-        struct item root; /* as it was told last; kind GONE: not yet */
+        uint64_t sight;   /* the value of `sight` in the last reply */
+        bool informed;    /* the last reply was sent after the primary's last scan */
+        uint32_t along;   /* bytes of inline content that the current reply may still carry */
+        struct item root; /* the root's attributes as last sent; ITEM_GONE until then */
         struct snapshot_reader snapshots;
-        uint32_t features; /* of the replica */
+        uint32_t features; /* the replica's feature bits */
         struct owners owners;
-        char exclude[MIRROR_EXCLUDE_BYTES]; /* the primary's patterns */
+        char exclude[MIRROR_EXCLUDE_BYTES]; /* the primary's exclude patterns */
 };
 
 static int place_for(struct serve *s, struct wire *w)
@@ -384,7 +385,7 @@ static bool say_wanting(void *user, const struct content *k)
         return true;
 }
 
-/* Whoever means another owner, or another time of this one, is refused. */
+/* Performs the handshake. Refuses a node that expects another epoch or knows a newer timeline. */
 static int welcome(struct connection *c)
 {
         struct serve *s = c->serve;
@@ -469,7 +470,7 @@ static void note(struct connection *c, const struct say_ask *a)
                 r->active_ms = now_ms();
         r->tried = a->after;
         r->reach = a->reach;
-        r->sight = c->sight; /* it asks again, so it has done what the last answer said */
+        r->sight = c->sight; /* A new request shows that the replica has processed the last reply. */
         r->informed = c->informed;
         r->unfinished = a->unfinished;
         r->heard_ms = now_ms();
@@ -489,7 +490,8 @@ static void note(struct connection *c, const struct say_ask *a)
         pthread_cond_broadcast(&c->serve->news);
 }
 
-/* Only what is new: a copy has the others. If it has changed meanwhile, the receiver finds that out. */
+/* Sends a small file's content inline if the content is new; a replica has older content already. If the file
+ * has changed in the meantime, the replica detects that by the hash. */
 static void send_along(struct connection *c, const char *dir, const struct row *r)
 {
         static _Thread_local uint8_t bytes[SAY_SMALL];
@@ -510,7 +512,8 @@ static void send_along(struct connection *c, const char *dir, const struct row *
         close(fd);
 }
 
-/* Announces the item's owners, and returns the item as this replica can take it. The caller frees `*ret_copy`. */
+/* Sends the names of the item's owners, and returns the item in a form that this replica accepts. The caller
+ * must release `*ret_copy`. */
 static struct item prepare_item(struct connection *c, const struct item *is, struct item *ret_copy)
 {
         *ret_copy = (struct item){0};
@@ -534,7 +537,8 @@ static bool say_row(void *user, const char *dir, const struct row *r)
         return true;
 }
 
-/* The tree's own directory has no name, and so no entry: it is told when it differs from what was told last. */
+/* Sends the root directory's attributes if they have changed. The root has no name, and therefore no manifest
+ * entry. */
 static void tell_root(struct connection *c, bool all)
 {
         struct item is = {.kind = ITEM_DIRECTORY};
@@ -567,7 +571,8 @@ static int answer(struct connection *c, const struct say_ask *a)
         uint32_t most = s->settles ? HURRY : PATIENCE;
         if (!a->all && s->open && s->version <= a->after && s->sight == c->sight && a->patience > 0)
                 wait_ms(s, a->patience < most ? a->patience : most);
-        /* read before the manifest: what is out of sight there may only have become less */
+        /* Read `sight` before the manifest, whose list of out-of-sight contents can only have shrunk
+         * since. */
         told.sight = c->sight = s->sight;
         int64_t now = now_ms(), age = now - published_until(s, now);
         told.unpublished_ms = age < UINT32_MAX ? (uint32_t)age : UINT32_MAX;
@@ -579,9 +584,11 @@ static int answer(struct connection *c, const struct say_ask *a)
                 return -ESHUTDOWN;
         manifest_begin(c->manifest);
         told.version = manifest_number(c->manifest, "version");
-        /* a machine that was set back, with its memory, has told more than it knows */
+        /* Send the full listing if deletions were pruned, or if the replica is ahead because this machine was
+         * reverted to a snapshot. */
         told.all |= a->after < manifest_number(c->manifest, "pruned") || a->after > told.version;
-        c->along = told.all ? 0 : a->along; /* who is told everything may have it */
+        /* A replica that gets the full listing probably has most contents already. */
+        c->along = told.all ? 0 : a->along;
         if (c->features & SAY_KNOWS_OWNERS)
                 owners_send_changes(&c->owners, c->wire, c->manifest);
         if (told.all)
@@ -608,7 +615,8 @@ static int answer(struct connection *c, const struct say_ask *a)
         return wire_flush(c->wire);
 }
 
-/* Excluded files are never announced, but a receiver could guess their names. */
+/* Returns true if the file is excluded. Excluded files are never announced, but a replica could guess their
+ * names. */
 static bool is_excluded(const struct connection *c, const struct say_get *g)
 {
         char path[ITEM_PATH];
@@ -644,7 +652,8 @@ static int talk(struct connection *c)
                                 say_got(c->wire, false);
                         else if (!r.failed)
                                 serve_file(&sender, tag, &g);
-                        /* the questions of one frame are answered together */
+                        /* Flush only when no further request is waiting, so that the replies go out
+                         * together. */
                         error = r.failed ? -EBADMSG : wire_wait(c->wire, 0) ? 0 : wire_flush(c->wire);
                 }
         }

@@ -1,3 +1,4 @@
+/* Sends file contents, block hashes and chunk lists to a replica, in the thread of its connection. */
 #include "mirror/serve_file.h"
 
 #include "mirror/chunk.h"
@@ -9,7 +10,7 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-/* Bytes of a file in one message. The replica writes whole pages faster than partial ones. */
+/* Bytes of file data in one message. The replica writes whole pages faster than partial ones. */
 #define ORDINARY (40 << 10)
 #define LARGE    (WIRE_LARGE - 8)
 
@@ -43,7 +44,8 @@ int serve_open_file(const struct tree *t, struct snapshot_reader *snapshots, con
         return fd;
 }
 
-/* Sends some of the bytes from `at` to `end`, and returns how many. 0: the file cannot be read, or the connection has ended. */
+/* Sends some of the bytes from `at` to `end`, and returns their number. Returns 0 if the file cannot be read
+ * or the connection has ended. */
 static size_t send_bytes(const struct serve_sender *c, int fd, uint64_t at, uint64_t end)
 {
         static _Thread_local uint8_t ordinary[ORDINARY];
@@ -65,7 +67,7 @@ static size_t send_bytes(const struct serve_sender *c, int fd, uint64_t at, uint
         return wire_send_large(c->wire, SAY_BYTES, 8 + (size_t)n) == 0 ? (size_t)n : 0;
 }
 
-/* Holes travel as what is left out. */
+/* Sends the file's data and skips its holes. */
 static bool send_file(const struct serve_sender *c, int fd, uint64_t from, uint64_t size)
 {
         for (uint64_t at = from, end = from; at < size;) {

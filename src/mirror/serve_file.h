@@ -1,4 +1,4 @@
-/* serve_file.h - the primary's answers to requests for the contents of files. */
+/* Answers a replica's requests for file contents on the primary. */
 #pragma once
 
 #include "mirror/say.h"
@@ -9,12 +9,13 @@ struct serve_sender {
         struct wire *wire;
         const struct tree *tree;
         struct snapshot_reader *snapshots;
-        const uint8_t *seed;        /* of the hashes */
+        const uint8_t *seed;        /* the hash seed */
         bool large;                 /* large messages may be sent (wire.h) */
         _Atomic int64_t *active_ms; /* set whenever data is sent */
 };
 
-/* Opens the file, or its snapshot. -1: it is no longer a regular file, or is shorter than requested. */
+/* Opens the file or its snapshot. Returns -1 if it is no longer a regular file, or is shorter than
+ * requested. */
 int serve_open_file(const struct tree *t, struct snapshot_reader *snapshots, const struct say_get *g);
-/* Answers GET, PART, SUMS or CHUNKS. */
+/* Answers SAY_GET, SAY_PART, SAY_SUMS or SAY_CHUNKS. */
 void serve_file(const struct serve_sender *c, uint8_t tag, const struct say_get *g);

@@ -1,3 +1,4 @@
+/* Covers a replica's tree with a read-only bind mount, and finds processes that can still write to it. */
 #include "mirror/shield.h"
 
 #include "base/file.h"
@@ -15,13 +16,13 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-/* What there is at a directory: mounts one over the other, and whether others are below. */
+/* The number of mounts stacked on a directory, and whether there are mounts below it. */
 struct mounts {
         size_t count;
         bool below;
 };
 
-/* 0 or a negative errno. */
+/* Inspects the mounts at and below the tree. Returns 0 or a negative errno. */
 static int find_mounts(const char *tree, struct mounts *ret_mounts)
 {
         struct mount_table t;
@@ -42,8 +43,8 @@ static int find_mounts(const char *tree, struct mounts *ret_mounts)
         return 0;
 }
 
-/* Copies of the mount inherit its flags, so the opposite of the usual nodiratime identifies them (stranded.h). The flag has no effect
- * on a read-only mount. */
+/* Labels the mount by inverting its nodiratime flag, which has no effect on a read-only mount. Copies of the
+ * mount inherit the flag, which identifies them (stranded.h). */
 static void label(int mount)
 {
         struct mount_attr change = {0};
@@ -75,25 +76,26 @@ int shield_set(const struct tree *t, bool on)
 {
         struct mount_attr change = {.attr_set = on ? MOUNT_ATTR_RDONLY : 0,
                                     .attr_clr = on ? 0 : MOUNT_ATTR_RDONLY};
-        size_t own = t->is_mount ? 1 : 0; /* the tree may be a mount itself */
+        size_t own = t->is_mount ? 1 : 0; /* The tree may be a mount point itself. */
         struct mounts is;
 
-        if (!tree_is_there(t)) /* a person has mounted another disk there */
+        if (!tree_is_there(t)) /* An operator has mounted another disk there. */
                 return -ESTALE;
         int error = find_mounts(t->path, &is);
         if (error)
                 return error;
-        if (is.count <= own) /* what is mounted in it would be hidden */
+        if (is.count <= own) /* There is no cover yet. A new one would hide any mounts inside the tree. */
                 return !on ? 0 : is.below ? -EBUSY : cover(t->path);
         if (mount_setattr(AT_FDCWD, t->path, 0, &change, sizeof(change)) == -1)
                 return -errno;
-        /* whoever stands in it goes on, and may write; what somebody has mounted in it since would go, too */
+        /* Processes that still use the detached mount can write, because it was made writable above. The
+         * mount stays if something was mounted inside it, which would be unmounted too. */
         if (!on && !is.below && umount2(t->path, MNT_DETACH | UMOUNT_NOFOLLOW) == -1)
                 return -errno;
         return 0;
 }
 
-/* --- who writes all the same --- */
+/* --- Finding processes that still write --- */
 
 static bool is_for_writing(const char *process, const char *fd)
 {
@@ -108,7 +110,7 @@ static bool is_for_writing(const char *process, const char *fd)
         return flags && (strtoul(flags + 6, NULL, 8) & O_ACCMODE) != O_RDONLY;
 }
 
-/* A file of the tree that the process has open for writing. */
+/* Finds a file in the tree that the process has open for writing. */
 static bool find_file(const char *tree, const char *process, char file[static ITEM_PATH])
 {
         char path[64];
@@ -143,7 +145,7 @@ bool shield_find_writer(const struct tree *t, char text[static SHIELD_TEXT])
                 found = true;
                 text_format(path, sizeof(path), "/proc/%.16s/comm", e->d_name);
                 ssize_t n = file_read(path, name, sizeof(name) - 1);
-                name[n > 0 ? n - 1 : 0] = '\0'; /* its line end */
+                name[n > 0 ? n - 1 : 0] = '\0'; /* Remove the newline. */
                 text_format(
                         text, SHIELD_TEXT,
                         "%s (PID %s) has %s open for writing on this replica; stop that program, because its changes are quarantined and not replicated",

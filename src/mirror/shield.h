@@ -1,16 +1,19 @@
-/* shield.h - on a copy nobody else writes: what they did would only be kept aside.
+/* Makes the tree read-only on a replica, because local changes would only be quarantined.
  *
- * The tree is mounted over itself, read-only, and that goes when this node is the owner: programs move files in and out of
- * the tree, which no mount must part from its neighbours. One that is a mount is covered likewise: services with mounts of
- * their own (systemd's PrivateTmp=) hear of one that comes or goes, and not of one that may be written again. haven itself
- * has a mount of its own (apart.h). */
+ * A read-only bind mount covers the tree. That mount is removed when the node becomes the primary, because a
+ * mount would prevent programs from renaming files into and out of the tree. A tree that is a mount point
+ * itself is covered in the same way instead of being remounted: services in their own mount namespace
+ * (systemd's PrivateTmp=) see mounts come and go, but do not see a mount become writable again. haven-mirror
+ * itself writes through a private mount (apart.h). */
 #pragma once
 
 #include "mirror/tree.h"
 
 #define SHIELD_TEXT 256
 
-/* To be said as often as one likes. 0, or a negative errno: it is as it was. */
+/* Turns the protection on or off. The call is idempotent. Returns 0, or a negative errno if the state could
+ * not be changed. */
 int shield_set(const struct tree *t, bool on);
-/* Who has a file open there for writing, which no mount stops: "nginx (1234) has log/access.log open". False: nobody. */
+/* Finds a process that has a file in the tree open for writing, which a read-only mount does not prevent.
+ * Returns true with a message in `text`, or false if there is no such process. */
 bool shield_find_writer(const struct tree *t, char text[static SHIELD_TEXT]);

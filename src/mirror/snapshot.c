@@ -1,3 +1,4 @@
+/* Keeps the primary's table of snapshots, and pins snapshots while a replica fetches them (M23). */
 #include "mirror/snapshot.h"
 
 #include "base/text.h"
@@ -15,7 +16,7 @@
 #define DESCRIPTORS  65536
 
 struct snapshots {
-        pthread_mutex_t lock; /* for all that the connections read or write */
+        pthread_mutex_t lock; /* protects everything that the connection threads read or write */
         size_t count;
         struct snapshot_file *bucket[SNAPSHOT_BUCKETS];
         struct missed {
@@ -61,7 +62,7 @@ void snapshot_release(struct snapshot *snapshot)
         free(snapshot);
 }
 
-/* --- the table --- */
+/* --- The table --- */
 
 struct snapshots *snapshots_new(void)
 {
@@ -88,7 +89,7 @@ void snapshots_free(struct snapshots *s)
         free(s);
 }
 
-/* The link that points to the entry, or the end of its bucket. */
+/* Returns the link that points to the entry, or the NULL link at the end of its bucket. */
 static struct snapshot_file **find_link(struct snapshots *s, const char *path)
 {
         struct snapshot_file **at = &s->bucket[id_of(path) % SNAPSHOT_BUCKETS];
@@ -179,7 +180,7 @@ void snapshots_raise_limit(void)
         (void)setrlimit(RLIMIT_NOFILE, &files);
 }
 
-/* An entry has two descriptors at most. Half of all descriptors are left for other uses. */
+/* An entry has at most two descriptors. Half of all descriptors are left for other uses. */
 bool snapshots_are_full(const struct snapshots *s)
 {
         struct rlimit files;
@@ -217,14 +218,14 @@ int64_t snapshots_slowest(struct snapshots *s, char ret_path[static ITEM_PATH])
         return ms;
 }
 
-/* --- a connection --- */
+/* --- One connection --- */
 
 static void note_sent(struct snapshots *s, const struct snapshot_pin *pin)
 {
         int64_t took = mirror_now_ms() - pin->snapshot->since_ms;
 
         pthread_mutex_lock(&s->lock);
-        /* a file that has not changed since is no cause of lag, however late a replica has fetched it */
+        /* A file that has not changed since the snapshot causes no lag, however late a replica fetched it. */
         const struct snapshot_file *f = snapshots_find(s, pin->path);
         if (f && f->current != pin->snapshot && took > s->slowest_ms) {
                 s->slowest_ms = took;
@@ -250,7 +251,8 @@ void snapshot_reader_turn(struct snapshot_reader *r, bool complete)
         }
 }
 
-/* Keeps the file's current snapshot for this batch, provided that it has the hash, if one is given. */
+/* Pins the file's current snapshot for this batch. If `hash` is not NULL, the snapshot must have that
+ * hash. */
 static struct snapshot_pin *add_pin(struct snapshot_reader *r, const char *path, const uint8_t *hash,
                                     bool *ret_stuck)
 {
@@ -274,7 +276,8 @@ static struct snapshot_pin *add_pin(struct snapshot_reader *r, const char *path,
         return pin;
 }
 
-/* A replica does not say which files it has failed to fetch. A file that it has requested, and that has changed again, is one. */
+/* A replica does not report which files it failed to fetch. A failure is inferred if it requested the file in
+ * an incomplete batch, and the file has changed again. */
 void snapshot_reader_announce(struct snapshot_reader *r, const char *dir, const char *name,
                               const uint8_t hash[static MIRROR_HASH])
 {

@@ -1,10 +1,11 @@
-/* snapshot.h - private copies of files that change faster than they can be sent, and of SQLite databases that have a log.
+/* Snapshots are private copies of files that change faster than they can be sent, and of SQLite databases
+ * that have a journal or WAL (M23, M24).
  *
- * The primary publishes the hash of such a snapshot, and sends the snapshot instead of the file. Replicas notice no difference. A
- * snapshot is an open file without a name in the work area, so it disappears with the process.
+ * The primary publishes the hash of the snapshot, and sends the snapshot instead of the file. Replicas notice
+ * no difference. A snapshot is an unnamed open file in the work area, so it disappears with the process.
  *
- * snapshot.c is the table that the scanning thread shares with the connections, snapshot_copy.c makes a consistent copy, and
- * snapshot_look.c decides which files need one. */
+ * snapshot.c has the table that the scanning thread shares with the connections, snapshot_copy.c makes a
+ * consistent copy, and snapshot_look.c decides which files need one. */
 #pragma once
 
 #include "mirror/sqlitedb.h"
@@ -19,10 +20,10 @@ struct snapshots;
 
 struct snapshot {
         int fd;
-        bool updatable; /* it is an ordinary copy: neither a reflink nor the mirrored file itself */
+        bool updatable; /* an ordinary copy: neither a reflink nor the mirrored file itself */
         uint8_t hash[MIRROR_HASH];
         uint64_t size;
-        int64_t since_ms; /* it has changes that were made after this time, by mirror_now_ms() */
+        int64_t since_ms; /* the snapshot has changes made after this time (mirror_now_ms()) */
         _Atomic unsigned references;
 };
 
@@ -32,63 +33,75 @@ struct snapshot_source {
         int64_t ctime, log_ctime;
 };
 
-/* Only the scanning thread uses these entries. It changes `current` and `stuck` with snapshots_set(). */
+/* The table's entry for one file. Only the scanning thread modifies entries, and it changes `current` and
+ * `stuck` only through snapshots_set(). */
 struct snapshot_file {
         struct snapshot_file *next;
-        struct snapshot *current; /* as published; may be NULL */
-        struct snapshot *spare;   /* the previous one, which the next copy updates; may be NULL */
+        struct snapshot *current; /* the published snapshot; may be NULL */
+        struct snapshot *spare;   /* the previous snapshot, which the next copy updates; may be NULL */
         struct snapshot_source source;
         bool settled; /* no write was in progress, so an equal `source` means equal content */
         bool stuck;   /* the last attempt to read the file has failed */
         bool is_sqlite;
-        int error; /* of the last attempt to copy it; -EAGAIN: it changed too often; -ENODATA: it is truncated */
+        /* result of the last copy attempt; -EAGAIN if the file changed too often, -ENODATA if it is
+         * truncated */
+        int error;
         int64_t used_ms; /* the time of that attempt */
         char path[];
 };
 
-/* NULL: out of memory. */
+/* Returns an empty table, or NULL if out of memory. */
 struct snapshots *snapshots_new(void);
 void snapshots_free(struct snapshots *s);
 void snapshots_clear(struct snapshots *s);
 
-/* Takes over `fd`, even if the result is NULL for lack of memory. */
+/* Creates a snapshot with one reference. Takes ownership of `fd`, even when it returns NULL for lack of
+ * memory. */
 struct snapshot *snapshot_new(int fd);
 void snapshot_release(struct snapshot *snapshot);
 
 struct snapshot_file *snapshots_find(struct snapshots *s, const char *path);
-/* Finds or adds the entry. NULL: out of memory. */
+/* Finds or adds the entry. Returns NULL if out of memory. */
 struct snapshot_file *snapshots_add(struct snapshots *s, const char *path);
 void snapshots_remove(struct snapshots *s, struct snapshot_file *f);
-/* Takes over the reference to `snapshot`. NULL keeps the current snapshot, and marks the file as stuck. */
+/* Makes `snapshot` current, and takes over the caller's reference. NULL keeps the current snapshot and marks
+ * the file as stuck. */
 void snapshots_set(struct snapshots *s, struct snapshot_file *f, struct snapshot *snapshot);
-/* Removes the spare snapshot from the entry. Returns it if it may be updated, else NULL. */
+/* Removes the spare snapshot from the entry. Returns the snapshot if it may be updated, and otherwise
+ * NULL. */
 struct snapshot *snapshots_take_spare(struct snapshot_file *f);
-/* Calls `visit` for each entry. The function may remove that entry. */
+/* Calls `visit` for each entry. `visit` may remove the entry that it is given. */
 void snapshots_each(struct snapshots *s, void (*visit)(void *user, struct snapshot_file *f), void *user);
-/* Lets the process open more files, because each snapshot needs a descriptor. */
+/* Raises the process's limit of open files, because each snapshot needs a descriptor. */
 void snapshots_raise_limit(void);
-/* Whether the table holds as many descriptors as it may. */
+/* Returns true if the table has used up its share of descriptors. */
 bool snapshots_are_full(const struct snapshots *s);
-/* The ms since a replica last failed to fetch the file because it had changed again; INT64_MAX: never. */
+/* Returns the ms since a replica last failed to fetch the file because it had changed again, or INT64_MAX if
+ * that never happened. */
 int64_t snapshots_missed_ago(struct snapshots *s, const char *path);
 void snapshots_forget_miss(struct snapshots *s, const char *path);
-/* The longest time in ms that a change took to reach a replica in a snapshot since the last call, and the file; 0: none. */
+/* Returns the longest time in ms that a change took to reach a replica through a snapshot since the last
+ * call, or 0. `ret_path` receives that file's path. */
 int64_t snapshots_slowest(struct snapshots *s, char ret_path[static ITEM_PATH]);
 
-/* One connection. A replica fetches a file in several requests, which must all be answered from the same snapshot. */
+/* The snapshots that one connection has pinned. A replica fetches a file in several requests, which must all
+ * be answered from the same snapshot. */
 struct snapshot_reader {
         struct snapshots *snapshots;
         struct snapshot_pin *pin[SNAPSHOT_BUCKETS];
-        uint32_t requested[SNAPSHOT_REQUESTS]; /* IDs of the paths that the replica has requested, */
-        uint32_t failed[SNAPSHOT_REQUESTS]; /* and of those in the previous batch if that was not completed */
+        /* IDs of the paths that the replica has requested in this batch */
+        uint32_t requested[SNAPSHOT_REQUESTS];
+        uint32_t failed[SNAPSHOT_REQUESTS]; /* IDs of the paths requested in earlier, incomplete batches */
 };
 
-/* The replica has ended a batch; `complete`: it has received every file. Must also be called when the connection ends. */
+/* Releases the pinned snapshots after the replica has ended a batch. `complete` means that it has received
+ * every file. Must also be called when the connection ends. */
 void snapshot_reader_turn(struct snapshot_reader *r, bool complete);
-/* The file is announced to the replica with this hash. */
+/* Pins the file's snapshot when the file is announced to the replica with this hash. */
 void snapshot_reader_announce(struct snapshot_reader *r, const char *dir, const char *name,
                               const uint8_t hash[static MIRROR_HASH]);
-/* A descriptor of the file's snapshot; -ENOENT: the file itself is to be sent; -ESTALE: sending the file would be in vain. */
+/* Returns a new descriptor of the file's snapshot. Returns -ENOENT if the file itself is to be sent, or
+ * -ESTALE if sending it would be useless. */
 int snapshot_reader_open(struct snapshot_reader *r, const char *dir, const char *name);
 
 /* --- snapshot_copy.c --- */
@@ -101,6 +114,7 @@ struct snapshot_job {
         const atomic_bool *stop; /* may be NULL */
 };
 
-/* Makes `*copy` a consistent state of the file. `*copy` is an earlier snapshot to update, or NULL; it may be set even on failure.
- * `ret_state` describes the file before the copy, and is closed. 0; -EAGAIN: the file changes too often; or another negative errno. */
+/* Makes `*copy` a consistent state of the file. `*copy` is an earlier snapshot to update, or NULL; it may be
+ * set even on failure. `ret_state` describes the file before the copy, and holds no open descriptor. Returns
+ * 0, -EAGAIN if the file changes too often, or another negative errno. */
 int snapshot_copy(const struct snapshot_job *job, struct snapshot **copy, struct sqlitedb *ret_state);

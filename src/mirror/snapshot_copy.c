@@ -1,4 +1,5 @@
-/* Makes a consistent copy of a file that is being written, without delaying or locking out the writer. */
+/* Makes a consistent copy of a file that is being written on the primary, without delaying or locking out the
+ * writer (M23). */
 #include "mirror/snapshot.h"
 
 #include "base/text.h"
@@ -17,18 +18,19 @@
 #include <unistd.h>
 
 #define BLOCK        65536
-#define PASSES       3   /* over the file at least, */
-#define TRY_MS       150 /* and as many as fit into this time */
-#define COMMIT_MS    40  /* that an SQLite commit is given to end, before its journal is used */
+#define PASSES       3   /* minimum number of passes over the file */
+#define TRY_MS       150 /* further passes are made until this time has elapsed */
+#define COMMIT_MS    40  /* time for an SQLite commit to finish before its journal is used */
 #define NAP_US       1000
-#define RESERVE_PART 20           /* a copy leaves this fraction of the disk to the applications, */
-#define RESERVE_MAX  (1ULL << 30) /* up to this many bytes */
+#define RESERVE_PART 20           /* a copy leaves 1/RESERVE_PART of the disk to the applications */
+#define RESERVE_MAX  (1ULL << 30) /* upper limit of that reserve, in bytes */
 
 struct attempt {
         const struct snapshot_job *job;
         int copy;
-        bool cloned; /* the last pass was atomic */
-        bool filled; /* the copy is a complete earlier state, so a pass that is certain to fail has no use */
+        bool cloned; /* the last pass made a reflink, which is atomic */
+        /* the copy holds a complete earlier state, so a pass that is certain to fail can be aborted */
+        bool filled;
         bool differed;
 };
 
@@ -73,7 +75,8 @@ static bool is_unchanged(int fd, const struct stat *before)
                now.st_size == before->st_size;
 }
 
-/* Writes the blocks that differ. `unchanged`: if set, the pass ends with -EAGAIN as soon as the file has changed since. */
+/* Writes the blocks that differ to the copy. If `unchanged` is not NULL, the pass ends with -EAGAIN as soon
+ * as the file no longer matches it. */
 static int update_blocks(struct attempt *a, uint64_t size, const struct stat *unchanged)
 {
         static _Thread_local uint8_t live[BLOCK], own[BLOCK];
@@ -82,7 +85,7 @@ static int update_blocks(struct attempt *a, uint64_t size, const struct stat *un
         for (uint64_t at = 0; at < size;) {
                 ssize_t n = pread(fd, live, size - at < BLOCK ? (size_t)(size - at) : BLOCK, (off_t)at);
                 if (n <= 0) {
-                        a->differed = true; /* the file has shrunk */
+                        a->differed = true; /* The file has shrunk. */
                         return n == 0 ? 0 : -errno;
                 }
                 if (pread(a->copy, own, (size_t)n, (off_t)at) != n || memcmp(live, own, (size_t)n) != 0) {
@@ -121,7 +124,8 @@ static int copy_once(struct attempt *a, const struct stat *file, bool must_rest)
         return error;
 }
 
-/* A reflink is atomic. Otherwise, if a whole pass finds no difference, the file had this content when the pass began. */
+/* Makes one pass over an ordinary file. A reflink is atomic. Otherwise the copy is consistent if a whole pass
+ * finds no difference, because the file then had this content when the pass began. */
 static int try_file(struct attempt *a, struct sqlitedb *ret_state)
 {
         struct stat after;
@@ -137,7 +141,8 @@ static int try_file(struct attempt *a, struct sqlitedb *ret_state)
         return same ? 0 : -EAGAIN;
 }
 
-/* M4: with coarse timestamps, the next change of a file that has just been changed may leave no trace. */
+/* Returns true if the file changed so recently that, with coarse timestamps, its next change may leave no
+ * trace (M4). */
 static bool is_too_fresh(const struct stat *st)
 {
         struct timespec now;
@@ -147,7 +152,8 @@ static bool is_too_fresh(const struct stat *st)
         return age < content_rest() && age > -content_rest();
 }
 
-/* A pass has the best chance directly after a commit. -EBUSY: no pass was made. */
+/* Makes one pass over an SQLite database. A pass has the best chance directly after a commit. Returns -EBUSY
+ * if no pass was attempted. */
 static int try_database(struct attempt *a, int64_t waited_ms, struct sqlitedb *ret_state)
 {
         const struct snapshot_job *job = a->job;

@@ -1,3 +1,5 @@
+/* Decides during a scan which files need a snapshot, and handles the sidecar files of SQLite databases (M23,
+ * M24). */
 #include "mirror/snapshot_look.h"
 
 #include "base/text.h"
@@ -12,17 +14,17 @@
 #include <time.h>
 #include <unistd.h>
 
-#define QUIET_MS   10000  /* without a change, after which a file is sent directly again */
-#define SETTLED_MS 2000   /* after which a write has ended */
-#define MISSED_MS  600000 /* for which a failed transfer is a reason for snapshots */
+#define QUIET_MS   10000  /* time without a change after which a file is sent directly again */
+#define SETTLED_MS 2000   /* time after which a write is assumed to have ended */
+#define MISSED_MS  600000 /* time for which a failed transfer causes snapshots of the file */
 
 struct reading {
         struct look *look;
         const struct snapshot_target *target;
         char path[ITEM_PATH];
         bool is_sqlite;
-        struct sqlitedb state; /* when the reading began; closed */
-        int error;             /* of the attempt to take a snapshot; 0: none was made */
+        struct sqlitedb state; /* the file's state when the read began; holds no open descriptor */
+        int error;             /* error from the attempt to take a snapshot, or 0 */
         struct item *item;
         int64_t *ctime;
 };
@@ -59,7 +61,8 @@ static int64_t unchanged_ms(const struct sqlitedb *state)
         return (now_ns(CLOCK_REALTIME) - (s.ctime > s.log_ctime ? s.ctime : s.log_ctime)) / 1000000;
 }
 
-/* The state of any file, with the log if it is a database. The state is closed. 0 or a negative errno. */
+/* Gets the state of any file, including the log if the file is a database. The state holds no open
+ * descriptor. Returns 0 or a negative errno. */
 static int examine(int dir_fd, const char *name, int fd, bool is_sqlite, struct sqlitedb *ret_state)
 {
         *ret_state = (struct sqlitedb){.log = -1};
@@ -87,7 +90,7 @@ static int examine_name(int dir_fd, const char *name, struct sqlitedb *ret_state
         return error;
 }
 
-/* --- taking a snapshot --- */
+/* --- Taking a snapshot --- */
 
 static enum content_read describe(struct reading *r, const struct snapshot *s, const struct sqlitedb *state)
 {
@@ -138,7 +141,8 @@ static int copy_and_hash(struct look *l, const struct snapshot_job *job, struct 
         return error ? error : content_hash(l, (*copy)->fd, (*copy)->size, (*copy)->hash);
 }
 
-/* The file is left alone afterwards for some multiple of the time that this has taken. */
+/* Takes a snapshot and describes it in `r->item`. Scans then skip the file for a multiple of the time that
+ * this took. */
 static bool take_snapshot(struct reading *r)
 {
         struct look *l = r->look;
@@ -186,7 +190,8 @@ static enum content_read give_up(struct reading *r)
         return CONTENT_LATER;
 }
 
-/* The file itself was read. A file that is replaced by renames keeps its content while it is open, and needs no copy. */
+/* Updates the table after the file itself was read. With `borrow`, the open file serves as the snapshot: a
+ * file that is replaced by renames keeps its content while it is open, and needs no copy. */
 static void note_direct(struct reading *r, bool borrow)
 {
         struct snapshots *all = r->look->snapshots;
@@ -196,7 +201,7 @@ static void note_direct(struct reading *r, bool borrow)
                 if (f)
                         snapshots_remove(all, f);
                 if (r->error && r->error != -EAGAIN)
-                        (void)add_entry(r); /* remembers the error for the operator */
+                        (void)add_entry(r); /* The entry remembers the error for the operator. */
                 return;
         }
         f = add_entry(r);
@@ -212,11 +217,12 @@ static void note_direct(struct reading *r, bool borrow)
         publish(r, f, s, &r->state);
 }
 
-/* --- which files need one --- */
+/* --- Deciding which files need a snapshot --- */
 
 enum change { CHANGE_SLOW, CHANGE_IN_PLACE, CHANGE_REPLACED };
 
-/* How the file changes if it does so too often for a transfer. A file that only grows can always be sent up to its published size. */
+/* Determines how a file changes if it changes too often for a direct transfer. A file that only grows counts
+ * as CHANGE_SLOW, because it can always be sent up to its published size. */
 static enum change classify(struct reading *r)
 {
         struct look *l = r->look;
@@ -249,7 +255,7 @@ static bool is_unchanged(const struct reading *r)
                item_time(&now.st_ctim) == item_time(&r->state.file.st_ctim);
 }
 
-/* Any file, or a database that was consistent in itself when the reading began. */
+/* Reads an ordinary file, or a database that was consistent without a log when the read began. */
 static enum content_read read_file(struct reading *r)
 {
         const struct snapshot_target *t = r->target;
@@ -281,7 +287,7 @@ static enum content_read read_database(struct reading *r, const struct snapshot_
                 if (!sqlitedb_is_truncated(t->fd) || !content_is_written(t->fd))
                         return read_file(r);
                 if (!is_unchanged(r))
-                        return CONTENT_LATER; /* a commit has begun meanwhile */
+                        return CONTENT_LATER; /* A commit has begun in the meantime. */
                 r->error = -ENODATA;
                 return busy_note(busy, t->dir, t->name, now, (uint64_t)db->file.st_size) ? give_up(r)
                                                                                          : CONTENT_PARTIAL;
@@ -289,13 +295,14 @@ static enum content_read read_database(struct reading *r, const struct snapshot_
         if (f && f->current && f->settled && !f->stuck && is_source(f, db))
                 return describe(r, f->current, db);
         if (!f && db->kind != SQLITEDB_WAL && !busy_note(busy, t->dir, t->name, now, 0))
-                return CONTENT_LATER; /* most commits end soon, and the file can then be sent directly */
+                return CONTENT_LATER; /* Most commits end soon, and the file can then be sent directly. */
         return take_snapshot(r) ? CONTENT_READ : give_up(r);
 }
 
-/* --- sidecar files --- */
+/* --- Sidecar files --- */
 
-/* Sidecar files that a primary of an earlier release has sent are ordinary files. */
+/* Returns true if the file came from a primary. Sidecar files that a primary of an earlier release has sent
+ * are treated as ordinary files. */
 static bool is_received(struct look *l, const char *dir, const char *name)
 {
         struct row r;
@@ -307,8 +314,8 @@ static bool is_received(struct look *l, const char *dir, const char *name)
         return received;
 }
 
-/* A former primary may have a database with a log. Recovery turns these into the one file that was published, or into one file for the
- * quarantine. */
+/* Merges the log into a database on a former primary. The result is one file, which either equals the
+ * published one or is quarantined. */
 static bool recover(struct look *l, int dir_fd, const char *dir, const char *database)
 {
         char name[ITEM_NAME], same[ITEM_NAME];
@@ -340,17 +347,17 @@ bool snapshot_absorbs(struct look *l, int dir_fd, const char *dir, const char *n
         struct row r;
 
         if (type != SQLITEDB_UNRELATED && exclude_has(l->exclude, dir, ret_database, false))
-                return true; /* the sidecar files are left alone with their database */
+                return true; /* Sidecar files are excluded together with their database. */
         if (l->line)
                 list_sidecar(dir, name, type, ret_database);
         if (type == SQLITEDB_UNRELATED)
                 return false;
-        if (!l->line) /* a cleared journal cannot be identified with certainty, so it stays in place */
+        if (!l->line) /* A cleared journal cannot be identified with certainty, so it stays in place. */
                 return type == SQLITEDB_CLEARED ? !is_received(l, dir, name)
                                                 : recover(l, dir_fd, dir, ret_database);
         if (!manifest_get(l->manifest, dir, ret_database, &r))
                 return true;
-        /* a commit to the WAL does not change the database file */
+        /* A commit to the WAL does not change the database file, so force the scan to read it. */
         if (r.is.kind == ITEM_FILE && r.ctime != 0 &&
             (examine_name(dir_fd, ret_database, &state) < 0 || state.kind == SQLITEDB_WAL))
                 manifest_found(l->manifest, dir, ret_database, r.inode, 0);
@@ -358,7 +365,7 @@ bool snapshot_absorbs(struct look *l, int dir_fd, const char *dir, const char *n
         return true;
 }
 
-/* --- for the scan --- */
+/* --- Functions for the scan --- */
 
 enum content_read snapshot_read(struct look *l, const struct snapshot_target *t, struct item *ret_item,
                                 int64_t *ret_ctime)
@@ -381,14 +388,15 @@ enum content_read snapshot_read(struct look *l, const struct snapshot_target *t,
         if (tree_stat(l->tree, t->fd, "", &st) == -1)
                 return CONTENT_ERROR;
         if (st.st_ino != t->seen)
-                return CONTENT_LATER; /* M5 */
+                return CONTENT_LATER; /* Another file has taken the name (M5). */
         int error = examine(t->dir_fd, t->name, t->fd, r.is_sqlite, &r.state);
         if (error) {
                 errno = -error;
                 return CONTENT_ERROR;
         }
         enum content_read result = r.is_sqlite ? read_database(&r, f) : read_file(&r);
-        /* SQLite may have overwritten the file with a log meanwhile, and that log would corrupt the database on a replica */
+        /* SQLite may have overwritten the file with a log in the meantime, and that log would corrupt the
+         * database on a replica. */
         return result == CONTENT_READ && sqlitedb_classify(t->dir_fd, t->name, database) != SQLITEDB_UNRELATED
                        ? CONTENT_GONE
                        : result;
@@ -458,7 +466,7 @@ static void sweep_file(void *user, struct snapshot_file *f)
         if (same)
                 snapshot_release(snapshots_take_spare(f));
         if (same && state.kind != SQLITEDB_NO_LOG)
-                return; /* only the snapshot has the published content */
+                return; /* Only the snapshot has the published content. */
         marks_add_name(&l->again, dir, name);
         if (gone || same || (!f->current && !f->stuck))
                 snapshots_remove(l->snapshots, f);

@@ -1,3 +1,5 @@
+/* Parses SQLite's file formats in order to recognize databases and their sidecar files, and to apply a WAL or
+ * rollback journal (M24). */
 #include "mirror/sqlitedb.h"
 
 #include "base/text.h"
@@ -18,12 +20,12 @@
 #define WAL_HEADER     32
 #define FRAME_HEADER   24
 #define WAL_MAGIC      0x377f0682 /* the lowest bit is set if checksums are big-endian */
-#define LOCK_FIRST     0x40000000 /* the bytes that SQLite locks */
+#define LOCK_FIRST     0x40000000 /* start of the byte range that SQLite locks */
 #define LOCK_COUNT     512
 #define LOCK_SHARED_AT (LOCK_FIRST + 2)
 
-#define SECTOR_MAX      4096       /* that SQLite uses on Linux */
-#define PAGE_NUMBER_MAX (1U << 24) /* that is plausible at the beginning of a journal */
+#define SECTOR_MAX      4096       /* largest sector size that SQLite uses on Linux */
+#define PAGE_NUMBER_MAX (1U << 24) /* limit for a plausible page number in a journal's first record */
 #define SHM_VERSION     3007000
 #define SHM_REGION      32768
 #define SHM_LOCK_AT     128 /* the byte that every connection locks */
@@ -50,7 +52,7 @@ static bool is_block_size(uint32_t size, uint32_t least)
         return size >= least && size <= PAGE_MAX && (size & (size - 1)) == 0;
 }
 
-/* 1: all bytes were read; 0: the file ends earlier; or a negative errno. */
+/* Returns 1 if all bytes were read, 0 if the file ends earlier, or a negative errno. */
 static int read_at(int fd, void *bytes, size_t n, uint64_t offset)
 {
         ssize_t got = pread(fd, bytes, n, (off_t)offset);
@@ -58,7 +60,7 @@ static int read_at(int fd, void *bytes, size_t n, uint64_t offset)
         return got == -1 ? -errno : (size_t)got == n;
 }
 
-/* A descriptor, or a negative errno. Anything but a regular file counts as missing. */
+/* Returns a descriptor or a negative errno. Anything but a regular file counts as missing. */
 static int open_regular(int dir, const char *name, int mode, struct stat *ret_stat)
 {
         if (fstatat(dir, name, ret_stat, AT_SYMLINK_NOFOLLOW) == -1)
@@ -80,7 +82,7 @@ bool sqlitedb_sidecar_name(const char *database, size_t suffix, char ret_name[st
         return strlen(database) + strlen(sqlitedb_suffixes[suffix]) < ITEM_NAME;
 }
 
-/* --- the write-ahead log --- */
+/* --- The write-ahead log --- */
 
 static void add_checksum(bool big, const uint8_t *bytes, size_t n, uint32_t sum[static 2])
 {
@@ -100,7 +102,7 @@ static bool is_wal_header(const uint8_t *header)
 }
 
 struct commit {
-        uint64_t frames; /* up to and including the commit; 0: the WAL has no commit */
+        uint64_t frames; /* number of frames up to and including the commit; 0 if the WAL has no commit */
         uint32_t pages;  /* the size of the database after the commit */
 };
 
@@ -134,7 +136,8 @@ static int read_frames(const struct sqlitedb *db, uint8_t *frame, const struct c
         return 0;
 }
 
-/* A checkpoint during the copy has written only pages that are in the WAL, and all of these are overwritten here. */
+/* Applies the committed frames of the WAL. A checkpoint during the copy has written only pages that are in
+ * the WAL, and all of these are overwritten here. */
 static int apply_wal(const struct sqlitedb *db, uint8_t *buffer, int copy)
 {
         struct commit last, written;
@@ -148,7 +151,7 @@ static int apply_wal(const struct sqlitedb *db, uint8_t *buffer, int copy)
         return ftruncate(copy, (off_t)last.pages * big_endian(db->header + 8)) == -1 ? -errno : 0;
 }
 
-/* --- the rollback journal --- */
+/* --- The rollback journal --- */
 
 static bool has_journal_sizes(const uint8_t *header)
 {
@@ -160,7 +163,8 @@ static bool is_journal_header(const uint8_t *header)
         return memcmp(header, journal_magic, sizeof(journal_magic)) == 0 && has_journal_sizes(header);
 }
 
-/* Restores the page in one record. 1: done; 0: the journal ends here; or a negative errno. */
+/* Restores the page in one journal record. Returns 1 on success, 0 at the end of the journal, or a negative
+ * errno. */
 static int restore_page(const struct sqlitedb *db, uint8_t *record, uint64_t offset, uint32_t nonce, int copy)
 {
         uint32_t size = big_endian(db->header + 24), sum = nonce;
@@ -179,7 +183,7 @@ static int restore_page(const struct sqlitedb *db, uint8_t *record, uint64_t off
         return error ? error : 1;
 }
 
-/* The journal consists of segments. Each has a header in a sector of its own. */
+/* Rolls back the copy. The journal consists of segments, each of which has a header in its own sector. */
 static int apply_journal(const struct sqlitedb *db, uint8_t *buffer, int copy)
 {
         uint32_t sector = big_endian(db->header + 20), size = big_endian(db->header + 24);
@@ -199,7 +203,8 @@ static int apply_journal(const struct sqlitedb *db, uint8_t *buffer, int copy)
         return ftruncate(copy, (off_t)big_endian(db->header + 16) * size) == -1 ? -errno : 0;
 }
 
-/* The journal of a transaction over several databases ends with the magic number. Another file says whether it has committed. */
+/* Returns true if the journal belongs to a transaction over several databases, in which case it ends with the
+ * magic number. A separate super-journal file then says whether the transaction has committed. */
 static bool has_super_journal(const struct sqlitedb *db)
 {
         uint8_t end[sizeof(journal_magic)];
@@ -208,9 +213,10 @@ static bool has_super_journal(const struct sqlitedb *db)
                memcmp(end, journal_magic, sizeof(end)) == 0;
 }
 
-/* --- the database --- */
+/* --- The database --- */
 
-/* Opens the sidecar if it has a valid header: a descriptor, or a negative errno. `ret_stat` is zero if the file is missing. */
+/* Opens the sidecar file if it has a valid header. Returns a descriptor or a negative errno. `ret_stat` is
+ * zeroed if the file is missing. */
 static int open_log(int dir, const char *database, size_t sidecar, struct stat *ret_stat,
                     uint8_t ret_header[static WAL_HEADER])
 {
@@ -275,8 +281,9 @@ bool sqlitedb_is_truncated(int fd)
         return count_is_valid && (uint64_t)st.st_size < (uint64_t)big_endian(header + 28) * size;
 }
 
-/* Without a valid journal, only the exclusive lock reveals a commit (journal_mode MEMORY or OFF). With locking_mode EXCLUSIVE that lock
- * is never released, but each commit ends by clearing the journal, which is then newer than the database. */
+/* Returns true if a commit is in progress. Without a valid journal, only the exclusive lock reveals a commit
+ * (journal_mode MEMORY or OFF). With locking_mode EXCLUSIVE that lock is never released, but each commit ends
+ * by clearing the journal, which is then newer than the database. */
 static bool is_committing(int fd, const struct stat *file, const struct stat *journal)
 {
         struct flock lock = {.l_type = F_RDLCK, .l_whence = SEEK_SET, .l_start = LOCK_SHARED_AT, .l_len = 1};
@@ -334,7 +341,8 @@ int sqlitedb_apply_log(const struct sqlitedb *db, int copy)
         free(buffer);
         if (error)
                 return error;
-        /* SQLite replaces the header, or removes the log, before it writes anything that this log does not cover */
+        /* SQLite replaces the log's header, or removes the log, before it writes anything that this log does
+         * not cover. */
         bool same = read_at(db->log, header, sizeof(header), 0) == 1 &&
                     memcmp(header, db->header, sizeof(header)) == 0 && fstat(db->log, &st) == 0 &&
                     st.st_nlink > 0;
@@ -348,9 +356,9 @@ int64_t sqlitedb_mtime(const struct sqlitedb *db)
         return db->kind == SQLITEDB_WAL && log > file ? log : file;
 }
 
-/* --- sidecar files --- */
+/* --- Sidecar files --- */
 
-/* Until the journal is synced, its magic number and record count are zero. */
+/* Classifies a -journal file. Until a journal is synced, its magic number and record count are zero. */
 static enum sqlitedb_sidecar classify_journal(const uint8_t *start, size_t n)
 {
         if (n < JOURNAL_HEADER)
@@ -366,7 +374,8 @@ static enum sqlitedb_sidecar classify_journal(const uint8_t *start, size_t n)
         return SQLITEDB_UNRELATED;
 }
 
-/* SQLite locks the file before it writes the header. The file is never synced, so a power failure can leave only zeros. */
+/* Returns true if the file is SQLite's shared memory file. SQLite locks that file before it writes the
+ * header. The file is never synced, so a power failure can leave only zeros. */
 static bool is_shared_memory(int fd, off_t size)
 {
         struct flock lock = {.l_type = F_WRLCK, .l_whence = SEEK_SET, .l_start = SHM_LOCK_AT, .l_len = 1};
@@ -433,7 +442,7 @@ enum sqlitedb_sidecar sqlitedb_classify(int dir, const char *name, char ret_data
         return is_database ? classify_file(dir, name, sidecar) : SQLITEDB_UNRELATED;
 }
 
-/* --- recovery --- */
+/* --- Recovery --- */
 
 static bool remove_sidecar(int dir, const char *database, size_t sidecar)
 {
@@ -464,7 +473,8 @@ static bool recover_locked(int dir, const char *name, int fd)
 {
         bool done = true;
 
-        for (size_t log = SIDECAR_JOURNAL; done && log <= SIDECAR_WAL; log++) /* a database can have both */
+        /* A database can have both a journal and a WAL. */
+        for (size_t log = SIDECAR_JOURNAL; done && log <= SIDECAR_WAL; log++)
                 done = merge_log(dir, name, fd);
         for (size_t i = 0; done && i < SQLITEDB_SIDECARS; i++)
                 done = remove_sidecar(dir, name, i);

@@ -1,3 +1,5 @@
+/* Searches /proc for processes that still have a read-only or detached mount of the tree after this node has
+ * become the primary. */
 #include "mirror/stranded.h"
 
 #include "base/file.h"
@@ -18,16 +20,16 @@
 
 #define CODE       "mirror-program-read-only"
 #define AGAIN_MS   5000
-#define FIRST_MS   200  /* after the promotion, which the search must not slow down */
-#define NAMESPACES 1024 /* that are remembered as examined */
+#define FIRST_MS   200  /* delay after the promotion, which the search must not slow down */
+#define NAMESPACES 1024 /* maximum number of mount namespaces remembered as examined */
 #define DEPTH      256
 
 struct search {
         char path[PATH_MAX];
         int root;
         struct stat root_stat;
-        dev_t device;    /* as the mount table gives it */
-        bool nodiratime; /* of the ordinary mount; the read-only mount has the opposite */
+        dev_t device;    /* the tree's device number according to the mount table */
+        bool nodiratime; /* the flag of the ordinary mount; the read-only mount has the opposite */
         size_t count;
         ino_t examined[NAMESPACES];
         char cause[PATH_MAX];
@@ -39,11 +41,11 @@ static struct {
         bool running, clean;
         atomic_bool done;
         int64_t next_ms;
-        bool complete; /* the result of the thread, */
+        bool complete; /* the search has finished; this field and `cause` are the thread's result */
         char cause[PATH_MAX];
 } self;
 
-/* Whether what the process sees at `point` is in the mirrored directory. */
+/* Returns true if the process's path `point` refers to something in the mirrored directory. */
 static bool is_in_tree(const struct search *s, int pid, const char *point)
 {
         _Alignas(struct file_handle) char buffer[sizeof(struct file_handle) + MAX_HANDLE_SZ];
@@ -65,7 +67,8 @@ static bool is_in_tree(const struct search *s, int pid, const char *point)
         return mount_path_is_in(path, s->path);
 }
 
-/* `elsewhere`: a mount at the mirrored directory itself does not count. */
+/* Returns true if the process has a copy of the read-only mount. With `elsewhere`, a mount at the mirrored
+ * directory itself is ignored. */
 static bool has_copied_mount(struct search *s, int pid, bool elsewhere)
 {
         struct mount_table t;
@@ -87,7 +90,9 @@ static bool has_copied_mount(struct search *s, int pid, bool elsewhere)
         return s->cause[0];
 }
 
-/* For ReadWritePaths=, systemd makes no mount of its own where there is one already. When that mount goes, ProtectSystem= applies. */
+/* Tries to restore the process's write access, and returns true if it is still read-only. For
+ * ReadWritePaths=, systemd creates no mount where one exists already. When that existing mount is removed,
+ * ProtectSystem= applies to the path. */
 static bool stays_read_only(struct search *s, int pid)
 {
         struct unit_paths paths;
@@ -109,7 +114,8 @@ static bool is_same(const struct stat *a, const struct stat *b)
         return a->st_dev == b->st_dev && a->st_ino == b->st_ino;
 }
 
-/* A detached mount has no parent directory, so the way up ends at the mirrored directory. */
+/* Returns true if the process's working directory is in a detached mount of the tree. Such a mount has no
+ * parent directory, so walking up ends at the mirrored directory. */
 static bool has_detached_directory(struct search *s, int pid)
 {
         char path[64 + 3 * DEPTH];
@@ -117,7 +123,7 @@ static bool has_detached_directory(struct search *s, int pid)
         struct statx cached;
         size_t n = text_format(path, sizeof(path), "/proc/%d/cwd/.", pid);
 
-        /* another file system might hang */
+        /* Check the device with cached attributes first, because another file system might hang. */
         if (statx(AT_FDCWD, path, AT_STATX_DONT_SYNC, 0, &cached) == -1 ||
             makedev(cached.stx_dev_major, cached.stx_dev_minor) != s->root_stat.st_dev ||
             stat(path, &here) == -1)

@@ -1,3 +1,4 @@
+/* Encodes and decodes the JSON messages between haven-core and haven-mirror. Both programs link this file. */
 #include "mirror/talk.h"
 
 #include "base/text.h"
@@ -82,9 +83,9 @@ size_t mirror_said_write(const struct mirror_said *s, char *text, size_t size)
         return write_out(json, text, size);
 }
 
-/* --- reading --- */
+/* --- Decoding --- */
 
-/* False: it is missing, or too long. */
+/* Copies a string member. Returns false if it is missing or too long. */
 static bool take(const json_t *json, const char *key, char *to, size_t size)
 {
         const char *text = json_string_value(json_object_get(json, key));

@@ -1,9 +1,10 @@
-/* talk.h - what the core and haven-mirror say to each other, as values and as JSON texts, one a message over a
- * SOCK_SEQPACKET socket, the child's descriptor 3.
+/* The messages between haven-core and haven-mirror, as structs and as JSON. Each JSON text is one message on
+ * a SOCK_SEQPACKET socket, which is descriptor 3 in haven-mirror.
  *
- * The core sends the settings first, then what it wants, whole, whenever that changes. haven-mirror sends what is,
- * when it changes and at least each second. Other settings need another haven-mirror. At the end of its socket it
- * ends; the tree stays as it is, and is not read-only any more. */
+ * haven-core sends the settings first, and then the complete desired state (struct mirror_want) whenever that
+ * changes. haven-mirror sends its status (struct mirror_said) on each change and at least once a second.
+ * Changing the settings requires a new haven-mirror process. When the socket is closed, haven-mirror removes
+ * the tree's write protection and exits. */
 #pragma once
 
 #include "base/ip.h"
@@ -14,10 +15,10 @@
 #include <stdint.h>
 
 #define MIRROR_TALK_MAX    32768
-#define MIRROR_SETTINGS    24576 /* bytes that settings take at most, as text */
+#define MIRROR_SETTINGS    24576 /* maximum size of the settings as JSON */
 #define MIRROR_FD          3
 #define MIRROR_NODES       16
-#define MIRROR_OTHERS      16 /* receivers that are no nodes */
+#define MIRROR_OTHERS      16 /* maximum number of receivers, which are replicas outside the cluster */
 #define MIRROR_NAMES       ((MIRROR_OTHERS)*64)
 #define MIRROR_COPIES      ((MIRROR_NODES)*64)
 #define MIRROR_NAME        256
@@ -26,106 +27,116 @@
 #define MIRROR_UNPUBLISHED INT64_MAX /* a version that no replica reaches */
 
 struct mirror_settings {
-        char cluster[64], node[64]; /* this one's */
-        char path[256];             /* the tree */
-        char name[MIRROR_NAME];     /* mirror_name() */
-        char manifest[512];         /* a file outside the tree, and only for this one */
-        char run_dir[512];          /* for the socket of `haven mirror`; "": there is none */
-        char address[IP_TEXT];      /* to listen at; "": nobody can ask */
+        char cluster[64], node[64]; /* the names of the cluster and of this node */
+        char path[256];             /* the mirrored directory */
+        char name[MIRROR_NAME];     /* the result of mirror_name() */
+        char manifest[512];         /* path of this tree's manifest, which is outside the tree */
+        char run_dir[512];          /* directory for the socket of `haven mirror`; "" for no socket */
+        char address[IP_TEXT];      /* the address to listen on; "" to accept no connections */
         uint16_t port;
-        char secret[65]; /* hexadecimal; the same on all nodes */
+        char secret[65]; /* the key in hexadecimal; the same on all nodes */
         char receivers
-                [MIRROR_NAMES]; /* servers that are no nodes, and may ask (secret.h); a blank after each */
-        /* On such a server: the nodes' addresses, one of which is the owner's; a blank after each. "" on a node */
+                [MIRROR_NAMES]; /* names of the permitted receivers (secret.h), each followed by a space */
+        /* On a receiver, the addresses of the nodes, each followed by a space; one of them is the primary. On
+         * a node, "". */
         char owners[MIRROR_NODES * IP_TEXT];
         struct mirror_options options;
 };
 
+/* The desired role: none, replica or primary. */
 enum mirror_goal { MIRROR_REST, MIRROR_FOLLOW, MIRROR_LEAD, MIRROR_GOALS };
 
 struct mirror_want {
         enum mirror_goal goal;
-        char epoch[24];      /* of the owner */
-        char owner[IP_TEXT]; /* FOLLOW */
-        bool begin;          /* LEAD: no node has a copy yet, so what is here is what is told */
-        uint32_t settle_ms;  /* from LEAD: so long the others may take to come level */
-        char heir[64];       /* from LEAD: the next primary, or MIRROR_ANY_HEIR; "": no switchover */
-        int64_t loss_ms;     /* the setting */
-        uint64_t rate;       /* bytes a second to each other server at most; 0: no limit */
+        char epoch[24];      /* the primary's epoch */
+        char owner[IP_TEXT]; /* for MIRROR_FOLLOW: the primary's address */
+        bool begin; /* for MIRROR_LEAD: no node has a copy yet, so the local files are the initial content */
+        uint32_t settle_ms; /* when leaving MIRROR_LEAD: how long the replicas may take to catch up */
+        /* when leaving MIRROR_LEAD: the next primary or MIRROR_ANY_HEIR; "" if there is no switchover */
+        char heir[64];
+        int64_t loss_ms; /* the setting `loss` */
+        uint64_t rate;   /* maximum bytes per second to each replica; 0 means no limit */
         char others
-                [MIRROR_COPIES]; /* the other nodes that are to have the tree; a blank after each. "": not known */
-        char peers[MIRROR_NODES * IP_TEXT]; /* their addresses, likewise */
-        uint64_t order;                     /* the core's number of this message; only grows */
+                /* names of the other nodes that replicate the tree, each followed by a space; "" if
+                 * unknown */
+                [MIRROR_COPIES];
+        char peers[MIRROR_NODES * IP_TEXT]; /* their addresses, in the same format */
+        uint64_t order;                     /* sequence number of this message; always increases */
 };
 
 enum mirror_role { MIRROR_IDLE, MIRROR_FOLLOWS, MIRROR_LEADS, MIRROR_FAILED, MIRROR_ROLES };
 
-/* What the tree is. */
+/* The state of the tree. */
 enum mirror_mark {
-        MIRROR_UNKNOWN, /* not looked yet, or the directory is not there */
-        MIRROR_EMPTY,   /* there is nothing in it, and it never was a copy */
-        MIRROR_FOUND,   /* it never was one, and has files */
+        MIRROR_UNKNOWN, /* not examined yet, or the directory is unavailable */
+        MIRROR_EMPTY,   /* never synchronized, and empty */
+        MIRROR_FOUND,   /* never synchronized, but has files */
+        /* has a valid replication position */
         MIRROR_COPY,
-        MIRROR_LOST, /* it was one, and something else is there now (M1) */
+        MIRROR_LOST, /* a different directory has taken the place of the mirrored one (M1) */
         MIRROR_MARKS
 };
 
 struct mirror_receiver {
         char node[64];
         uint64_t unfinished;
-        int64_t behind_ms; /* since it had everything; -1: it never had */
+        int64_t behind_ms; /* time since the replica was last up to date; -1 if it never was */
 };
 
-/* How the last run as primary ended, if it ended in order (M21). */
+/* The result of the last run as primary, if it ended in an orderly way (M21). */
 struct mirror_handover {
-        uint64_t line, version; /* the position that contains all its changes; line 0: unknown */
-        bool heir, all;         /* the next primary has that position; all other nodes have it */
+        /* the position that contains all changes of that run; `line` is 0 if unknown */
+        uint64_t line, version;
+        bool heir, all; /* whether the next primary has that position, and whether all other nodes have it */
 };
 
-/* What is known about the last run as primary if the machine has rebooted since (M22). */
+/* Facts about the last run as primary, if the machine has rebooted since (M22). */
 struct mirror_reboot {
         bool damaged;     /* the disk has lost files that a replica may have */
-        bool unpublished; /* the disk has changes that no position counts */
+        bool unpublished; /* the disk has changes that no position covers */
 };
 
-/* A condition for `haven health` (problems.h). */
+/* A problem for `haven health` (problems.h). */
 struct mirror_problem {
         char code[48], cause[256];
 };
 
+/* The status of haven-mirror. */
 struct mirror_said {
         enum mirror_role role;
-        uint64_t order; /* of the want that it obeys */
+        uint64_t order; /* sequence number of the struct mirror_want that is in effect */
         enum mirror_mark mark;
-        uint64_t line, version; /* its copy is whole up to here; M19 */
+        uint64_t line, version; /* the replication position (M19) */
         uint64_t
                 opened; /* the timeline that this node began, unless it has replicated from another node since; or 0 */
         struct mirror_reboot reboot;
         struct mirror_handover handover;
-        bool connected;  /* FOLLOWS: the primary has accepted the connection */
+        bool connected;  /* on a replica: the primary has accepted the connection */
         int64_t sent_ms; /* CLOCK_BOOTTIME of this message */
-        int64_t idle_ms; /* LEADS: since the scans last made progress */
-        bool chosen;     /* a person has said that this copy is to be the truth */
+        int64_t idle_ms; /* on the primary: time since the scans last made progress */
+        bool chosen;     /* an operator has declared this node's files authoritative */
         uint64_t unfinished;
-        int64_t behind_ms; /* FOLLOWS: since it had everything that the owner had; -1: not since it started */
-        int64_t received_ms; /* FOLLOWS: CLOCK_BOOTTIME when it had all that the owner had published; or 0 */
-        uint64_t aside;      /* files kept aside since it started */
-        char text[512];      /* for people */
-        char lacks[512];     /* likewise: one of the files that this copy cannot have, and why; "": none */
+        /* on a replica: the replication lag; -1 if not up to date since the process started */
+        int64_t behind_ms;
+        int64_t received_ms; /* on a replica: CLOCK_BOOTTIME when it had all published changes, or 0 */
+        uint64_t aside;      /* number of files quarantined since the process started */
+        char text[512];      /* a status message for operators */
+        char lacks[512];     /* one of the files that this replica cannot get, with the reason, or "" */
         size_t count;
         struct mirror_receiver receiver[MIRROR_NODES + MIRROR_OTHERS];
         size_t problem_count;
         struct mirror_problem problem[MIRROR_PROBLEMS];
 };
 
-/* The same on all nodes, and no other mirror's. */
+/* Builds a mirror's name, which is unique and is the same on all nodes. */
 void mirror_name(const char *cluster, const char *group, const char *path, char ret_name[static MIRROR_NAME]);
 
-/* Each writes one message and returns its length; 0: it does not fit. */
+/* Each of these functions encodes one message and returns its length, or 0 if it does not fit. */
 size_t mirror_settings_write(const struct mirror_settings *s, char *text, size_t size);
 size_t mirror_want_write(const struct mirror_want *w, char *text, size_t size);
 size_t mirror_said_write(const struct mirror_said *s, char *text, size_t size);
-/* False: it is no such message, or something that has to be in it is not. */
+/* Each of these functions decodes one message. It returns false if the message has another type or lacks a
+ * required member. */
 bool mirror_settings_read(const char *text, size_t n, struct mirror_settings *ret);
 bool mirror_want_read(const char *text, size_t n, struct mirror_want *ret);
 bool mirror_said_read(const char *text, size_t n, struct mirror_said *ret);

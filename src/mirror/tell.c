@@ -1,3 +1,4 @@
+/* Stores the latest replication lag, and answers the queries of `check mirror` health checks. */
 #include "mirror/tell.h"
 
 #include "mirror/mirror.h"
@@ -12,7 +13,7 @@ _Static_assert(LAG_QUESTION == WIRE_HELLO, "the door reads as many bytes of eith
 static struct {
         pthread_mutex_t lock;
         struct lag lag;
-        int64_t at_ms, began_ms; /* 0: nothing has been told yet */
+        int64_t at_ms, began_ms; /* times of the latest and the first call of tell(); 0 before the first */
         bool owned;
 } told = {.lock = PTHREAD_MUTEX_INITIALIZER, .lag = {.copy = LAG_NONE}};
 

@@ -1,10 +1,12 @@
-/* tell.h - how this copy is, for who looks at it from elsewhere: `check mirror` (monitor/kinds/lag.h). */
+/* Reports this server's replication lag to remote health checks of the type `check mirror`
+ * (monitor/kinds/lag.h). */
 #pragma once
 
 #include "mirror/talk.h"
 
-/* From the main loop, at least each second: what the core is told, when the owner was heard last (CLOCK_BOOTTIME; 0: not
- * yet), and whether there is one to hear. What is told grows older until it is renewed, as a copy does whose disk hangs. */
+/* Updates the reported state. The main loop calls this at least once a second. `heard_ms` is when the last
+ * message from the primary arrived (CLOCK_BOOTTIME), or 0. `owned` says whether there is a primary. The
+ * reported lag keeps growing between calls, so a replica whose disk hangs appears to fall behind. */
 void tell(const struct mirror_said *s, int64_t heard_ms, bool owned);
-/* Answers one question, and closes; a door_fn. */
+/* Answers one query and closes the connection. This is a door_fn. */
 void tell_connection(void *user, int fd);

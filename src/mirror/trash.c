@@ -1,3 +1,5 @@
+/* Moves deleted files into a replica's trash, and removes them again when they expire or space runs out
+ * (M30). */
 #include "mirror/trash.h"
 
 #include "base/text.h"
@@ -19,28 +21,30 @@
 
 #define NS             1000000000LL
 #define CHECK_EVERY_US 500000
-#define RECOUNT_NS     (3600 * NS)  /* an administrator may remove kept files */
-#define DIGITS         10           /* deletions of one path that are kept from one minute */
-#define COPY_MAX       (4 << 20)    /* bytes of a file that is copied if it can be neither moved nor cloned */
-#define RESERVE_SHARE  20           /* 1/20 of the file system stays free, */
-#define RESERVE_MAX    (8ULL << 30) /* but no more bytes */
-#define RESERVE_INODES 200000       /* or inodes than these */
+/* interval between recounts, because an administrator may remove kept files */
+#define RECOUNT_NS (3600 * NS)
+#define DIGITS     10 /* maximum number of deletions of one path that are kept per minute */
+/* maximum size of a file that is copied if it can be neither moved nor reflinked */
+#define COPY_MAX       (4 << 20)
+#define RESERVE_SHARE  20           /* 1/20 of the file system stays free */
+#define RESERVE_MAX    (8ULL << 30) /* upper limit of that reserve in bytes */
+#define RESERVE_INODES 200000       /* upper limit of that reserve in inodes */
 
 struct trash {
         int64_t keep_ns, limit;
-        pthread_mutex_t lock;           /* of the rest, and of all changes to the directory */
-        int dir;                        /* -1: not attached */
+        pthread_mutex_t lock;           /* protects the following fields and all changes to the directory */
+        int dir;                        /* -1 if not attached */
         struct trash_usage used, added; /* `added` counts from the start of the last recount */
         int64_t recount_ns;
-        int64_t oldest_ns; /* nothing was deleted before this time; INT64_MAX: nothing is kept */
+        int64_t oldest_ns; /* nothing was deleted before this time; INT64_MAX if the trash is empty */
 
         struct trash_queue queue; /* the next entries to expire, all from the oldest minute */
         char minute[TRASH_GENERATION];
-        bool progress;               /* one of them could be removed */
+        bool progress;               /* one of the queued entries could be removed */
         char skip[TRASH_GENERATION]; /* the generations up to this one cannot be emptied */
 };
 
-/* Where a deleted entry comes from. */
+/* The tree and the ID mapping that a deleted entry comes from. */
 struct origin {
         const struct tree *tree;
         struct owners *owners;
@@ -66,7 +70,8 @@ static void refund(struct trash *t, const char *id, const struct stat *st)
         trash_usage_subtract(&t->added, id, st);
 }
 
-/* A file system may report no size or no number of inodes; then it has no such limit. */
+/* Returns true if `bytes` more fit without touching the reserve. A file system that reports no size or no
+ * number of inodes has no such limit. */
 static bool has_room(const struct trash *t, uint64_t bytes)
 {
         struct statvfs fs;
@@ -80,7 +85,7 @@ static bool has_room(const struct trash *t, uint64_t bytes)
                fs.f_favail >= (inodes < RESERVE_INODES ? inodes : RESERVE_INODES);
 }
 
-/* --- removing the oldest entries --- */
+/* --- Removing the oldest entries --- */
 
 static void fill_queue(struct trash *t)
 {
@@ -103,7 +108,8 @@ static void fill_queue(struct trash *t)
         trash_queue_sort(q);
 }
 
-/* Removes the oldest entry, if that was deleted at `until_ns` or earlier. False: there is no such entry. */
+/* Removes the oldest entry if it was deleted at `until_ns` or earlier. Returns false if there is no such
+ * entry. */
 static bool remove_oldest(struct trash *t, int64_t until_ns)
 {
         while (t->dir != -1 && t->oldest_ns != INT64_MAX && t->oldest_ns <= until_ns) {
@@ -121,7 +127,8 @@ static bool remove_oldest(struct trash *t, int64_t until_ns)
         return false;
 }
 
-/* Removes an entry before its time, for a new one of that share and cost. False: there is none. */
+/* Removes an entry early, to make room for a new entry with this share and cost. Returns false if there is
+ * none to remove. */
 static bool evict(struct trash *t, size_t share, int64_t cost)
 {
         return (t->dir != -1 && trash_usage_evict(&t->used, t->dir, share, cost)) ||
@@ -172,7 +179,8 @@ static bool add_cost(void *user, const struct trash_entry *e)
         return true;
 }
 
-/* Runs without the lock. Files that are added meanwhile may be counted twice, which errs toward the limit. */
+/* Recounts the used space without holding the lock. Files that are added in the meantime may be counted
+ * twice, which errs on the safe side. */
 static void recount_when_due(struct trash *t)
 {
         pthread_mutex_lock(&t->lock);
@@ -209,7 +217,7 @@ static void *maintain(void *user)
         return NULL;
 }
 
-/* --- the directory --- */
+/* --- The trash directory --- */
 
 struct trash *trash_new(int64_t keep_ms, int64_t size_limit)
 {
@@ -257,7 +265,7 @@ void trash_attach(struct trash *t, const struct tree *tree)
         pthread_mutex_unlock(&t->lock);
 }
 
-/* --- keeping --- */
+/* --- Keeping deleted entries --- */
 
 static void record_owners(const struct trash *t, const struct origin *o, const char *id)
 {
@@ -292,7 +300,8 @@ static void describe(struct trash *t, const struct origin *o, int fd, const char
         charge(t, id, &after);
 }
 
-/* The directory in the tree might be renamed before the restore, which then has to create it again. */
+/* Accounts for a new parent directory, and gives it the attributes of the original. The original might be
+ * renamed before the restore, which then has to create it again. */
 static void note_new_directory(struct trash *t, const struct origin *o, int fd, const char *id)
 {
         const char *slash = strchr(id, '/');
@@ -332,7 +341,8 @@ static int make_directories(struct trash *t, const struct origin *o, const char 
         return fd;
 }
 
-/* Opens the directory `dir` in one generation of this minute, and sets its `id`. */
+/* Opens the directory `dir` in one generation of the current minute, and sets `id` to its path in the
+ * trash. */
 static int open_generation(struct trash *t, const struct origin *o, int digit, const char *dir,
                            char id[static ITEM_PATH])
 {
@@ -345,7 +355,8 @@ static int open_generation(struct trash *t, const struct origin *o, int digit, c
                 t->oldest_ns = now / 60 * 60 * NS;
         if (strcmp(generation, t->skip) <= 0)
                 t->skip[0] = '\0';
-        t->progress = true; /* a directory that is not empty any more is no reason to skip its generation */
+        /* A queued directory that has gained entries is no reason to skip its generation. */
+        t->progress = true;
         return make_directories(t, o, id);
 }
 
@@ -380,7 +391,8 @@ static int copy_file_to(int at, const char *file, int dir, const char *name)
         return error;
 }
 
-/* The last generation of a minute gives up its entry for a later deletion of the same path. */
+/* Stores the file in the generation with this digit. In the last generation of a minute, it replaces an
+ * earlier deletion of the same path. */
 static int store(struct trash *t, const struct origin *o, int digit, int at, const char *file,
                  const char *path, bool copy)
 {
@@ -391,7 +403,7 @@ static int store(struct trash *t, const struct origin *o, int digit, int at, con
 
         if (fd < 0)
                 return fd;
-        (void)item_path(parent, name, id); /* admit() has checked the length */
+        (void)item_path(parent, name, id); /* admit() has checked the length. */
         if (digit == DIGITS - 1 && fstatat(fd, name, &st, AT_SYMLINK_NOFOLLOW) == 0 &&
             unlinkat(fd, name, 0) == 0)
                 refund(t, id, &st);
@@ -412,7 +424,7 @@ static bool is_taken(int error)
         return error == -EEXIST || error == -ENOTDIR || error == -ELOOP;
 }
 
-/* Makes room for an entry. The lock is held. */
+/* Makes room for an entry, and returns false if it cannot be kept. The caller holds the lock. */
 static bool admit(struct trash *t, const struct tree *tree, const char *path, const struct stat *st)
 {
         size_t share = trash_share_of(path, st);

@@ -1,68 +1,77 @@
-/* trash.h - the deleted files that this node keeps (settings keep-deleted and keep-deleted-size).
+/* The trash holds the deleted files that this node keeps (M30; settings keep-deleted and
+ * keep-deleted-size).
  *
- * The files are in the directory `deleted` of the work area as GENERATION/PATH, with their own owner, mode and attributes. There is no
- * index. A generation is named after the minute of the deletion in UTC, with a digit that distinguishes repeated deletions of one
- * path. A file's ctime is the time of its deletion. A directory that was itself deleted has an extended attribute with that time.
- * A directory that only holds deleted entries has the attributes that it had in the tree, and another extended attribute that says so.
+ * The files are in the directory `deleted` of the work area as GENERATION/PATH, with their own owner, mode
+ * and attributes. There is no index. A generation is named after the minute of the deletion in UTC, with a
+ * digit that distinguishes repeated deletions of one path. A file's ctime is the time of its deletion. A
+ * directory that was itself deleted has that time in the extended attribute TRASH_RECORD. A directory that
+ * only holds deleted entries has the attributes that it had in the tree, and is marked with TRASH_PARENT.
  *
- * A thread removes files when they expire, exceed the size limit, or occupy space that the file system needs (trash_usage.h). Any thread
- * may call these functions. */
+ * A background thread removes files when they expire, exceed the size limit, or occupy space that the file
+ * system needs (trash_usage.h). Any thread may call these functions. */
 #pragma once
 
 #include "mirror/tree.h"
 
-#define TRASH_GENERATION 19 /* bytes of "2026-12-27_07.48.0" with its terminator */
+#define TRASH_GENERATION 19 /* size of "2026-12-27_07.48.0" with its null byte */
 
 struct owners;
 struct trash;
 
-/* `keep_ms` 0: nothing is kept, and what was kept earlier is removed. NULL: no memory or no thread. */
+/* Creates the trash and starts its thread. If `keep_ms` is 0, nothing is kept, and files that were kept
+ * earlier are removed. Returns NULL if memory or threads are exhausted. */
 struct trash *trash_new(int64_t keep_ms, int64_t size_limit);
-/* Follows the tree's work area, and lets go of it if the tree is closed. Does not wait; call it regularly. */
+/* Attaches the trash to the tree's current work area, or detaches it if the tree is closed. Does not wait for
+ * the lock, and must therefore be called regularly. */
 void trash_attach(struct trash *t, const struct tree *tree);
 
-/* Keeps `file` in the directory `at` as the deleted `path`. `copy`: the file has other names that are in use, so it must not be moved.
- * False: it is not kept. In either case, the caller removes `file` if it still exists. `owners` belongs to the connection to the
- * primary, and may be NULL. */
+/* Keeps `file` in the directory `at` as the deleted `path`. With `copy`, the file has other names that are in
+ * use, so it is copied instead of moved. `owners` is the ID mapping of the connection to the primary, and may
+ * be NULL. Returns false if the file is not kept. In either case, the caller removes `file` if it still
+ * exists. */
 bool trash_keep(struct trash *t, const struct tree *tree, struct owners *owners, int at, const char *file,
                 const char *path, bool copy);
 void trash_keep_directory(struct trash *t, const struct tree *tree, struct owners *owners, const char *path,
                           const struct item *is);
 
-/* Removes kept files until `bytes` more fit on the file system. Removes nothing if they cannot fit at all, as with a large
- * sparse file. `t` may be NULL. */
+/* Removes kept files until `bytes` more fit on the file system. Removes nothing if they cannot fit at all, as
+ * with a large sparse file. `t` may be NULL. */
 void trash_make_room(struct trash *t, uint64_t bytes);
-/* A write has failed for lack of space: removes at least half of the kept files. False: none were left. `t` may be NULL. */
+/* Removes at least half of the kept data after a write has failed for lack of space. Returns false if the
+ * trash was empty. `t` may be NULL. */
 bool trash_shrink(struct trash *t);
 
 /* --- trash_read.c --- */
 
 struct trash_entry {
         const char *id;   /* GENERATION/PATH */
-        const char *path; /* the end of `id`; "" for the generation itself */
+        const char *path; /* the PATH part of `id`; "" for the generation itself */
         struct stat st;
-        bool deleted;              /* false: the directory only holds other entries */
+        bool deleted;              /* false for a directory that only holds deleted entries */
         bool described;            /* a directory whose owner and mode are known */
-        int64_t deleted_ns, mtime; /* since 1970 */
+        int64_t deleted_ns, mtime; /* in ns since 1970 */
 };
-typedef bool trash_entry_fn(void *user, const struct trash_entry *e); /* false: enough */
+typedef bool trash_entry_fn(void *user, const struct trash_entry *e); /* returns false to stop */
 
 #define TRASH_DIRECTORY "deleted"
 #define TRASH_RECORD    "trusted.haven.deleted"
 #define TRASH_PARENT    "trusted.haven.parent"
 
-/* A descriptor of the directory, or a negative errno. A directory that another user can write to is quarantined first. */
+/* Opens the trash directory. Returns a descriptor or a negative errno. If another user can write to the
+ * directory, it is quarantined first. */
 int trash_open(const struct tree *tree, bool create);
-/* As tree_directory(), for a directory below `trash`. */
+/* Works like tree_directory() for a directory below `trash`. */
 int trash_directory(int trash, const char *id);
-/* Sets the name for that time and digit. */
+/* Formats the name of the generation for this time and digit. */
 void trash_name_generation(int64_t seconds, int digit, char name[static TRASH_GENERATION]);
-/* Seconds since 1970, or -1 if `name` is not a generation. */
+/* Returns the start of a generation in seconds since 1970, or -1 if `name` is not a generation. */
 int64_t trash_generation_start(const char *name);
-/* Visits the generations whose names begin with `prefix`, oldest first. In each, visits the directories above `top`, `top` itself, and
- * everything below it. A directory precedes its entries. 0, or a negative errno if something could not be read. */
+/* Visits the generations whose names begin with `prefix`, oldest first. In each, visits the directories above
+ * `top`, `top` itself, and everything below it. A directory precedes its entries. Returns 0, or a negative
+ * errno if something could not be read. */
 int trash_walk(int trash, const char *prefix, const char *top, trash_entry_fn *on_entry, void *user);
-/* The first generation that sorts after `after`. False: there is none. */
+/* Finds the first generation that sorts after `after`. Returns false if there is none. */
 bool trash_first_generation(int trash, const char *after, char name[static TRASH_GENERATION]);
-/* Reads the attributes of an entry. Returns a descriptor, which can be read if the entry is a file, or a negative errno. */
+/* Opens an entry and reads its attributes. Returns a descriptor, which is readable if the entry is a file, or
+ * a negative errno. */
 int trash_open_entry(int trash, const char *id, struct item *ret_item);

@@ -1,4 +1,5 @@
-/* Reads the deleted files that a node keeps. Files may be removed meanwhile. */
+/* Opens and walks the trash, which holds the deleted files that a node keeps. Other threads may remove files
+ * during a walk. */
 #include "mirror/trash.h"
 
 #include "base/log.h"
@@ -28,7 +29,8 @@ static int open_directory(const struct tree *tree, bool create)
         return fd == -1 ? -errno : fd;
 }
 
-/* A user who can write to the directory above the work area can replace the work area, and so forge deleted files. */
+/* Returns true if only this process's user can write to the directory. A user who can write to the directory
+ * above the work area could replace the work area, and so forge deleted files. */
 static bool is_trusted(int fd)
 {
         struct stat st;
@@ -119,7 +121,8 @@ bool trash_first_generation(int trash, const char *after, char name[static TRASH
         return i < count;
 }
 
-/* Entries that are added to a deleted directory change its times, so its record has both. */
+/* Reads the deletion time and mtime from a directory's attribute. The directory's own timestamps are useless,
+ * because adding entries changes them. */
 static bool read_record(int fd, const char *attribute, int64_t *ret_deleted_ns, int64_t *ret_mtime)
 {
         char text[64], *end;
@@ -138,7 +141,7 @@ struct walk {
         const char *top;
         trash_entry_fn *on_entry;
         void *user;
-        int64_t latest_ns; /* the end of the generation */
+        int64_t latest_ns; /* the end of the current generation's minute */
         char **stack;      /* the directories that have not been visited yet */
         size_t count, capacity;
         bool stopped;
@@ -181,7 +184,8 @@ static void visit_name(struct walk *w, int fd, const char *dir, const char *name
         } else if (S_ISDIR(e.st.st_mode)) {
                 push(w, id);
         } else if (below) {
-                /* the removal of another hard link changes the ctime, too */
+                /* Limit the time to the generation, because removing another hard link also changes the
+                 * ctime. */
                 int64_t ctime = item_time(&e.st.st_ctim);
 
                 e.deleted = true;

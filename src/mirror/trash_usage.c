@@ -1,3 +1,4 @@
+/* Counts the trash's space per user and top-level directory, and evicts entries from the largest share. */
 #include "mirror/trash_usage.h"
 
 #include <errno.h>
@@ -9,7 +10,7 @@
 
 #define LEAST_COST 1024
 
-/* --- queues --- */
+/* --- Queues --- */
 
 bool trash_queue_add(void *queue, const struct trash_entry *e)
 {
@@ -54,7 +55,7 @@ void trash_queue_clear(struct trash_queue *q)
         *q = (struct trash_queue){0};
 }
 
-/* --- counting --- */
+/* --- Accounting --- */
 
 int64_t trash_cost(const struct stat *st)
 {
@@ -115,9 +116,9 @@ void trash_usage_clear(struct trash_usage *u)
         memset(u, 0, sizeof(*u));
 }
 
-/* --- removing --- */
+/* --- Removing entries --- */
 
-/* Follows no symbolic link, because kept directories belong to their users. */
+/* No symbolic link is followed, because the kept directories belong to their users. */
 bool trash_usage_remove(struct trash_usage *u, int trash, const char *id)
 {
         char dir[ITEM_PATH];
@@ -161,7 +162,8 @@ static bool list_entry(void *user, const struct trash_entry *e)
         return !l->selected[share] || trash_queue_add(&l->usage->share[share].queue, e);
 }
 
-/* Shares of a similar size are likely to be next, so the same walk fills their queues. */
+/* Fills the queue of the largest share from its oldest minute. Shares of a similar size are likely to be
+ * next, so the same walk fills their queues too. */
 static void list_minute(struct trash_usage *u, int trash, const struct trash_share *largest)
 {
         struct listing_of_shares l = {.usage = u};

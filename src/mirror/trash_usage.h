@@ -1,8 +1,8 @@
-/* trash_usage.h - the space that kept files use, and which of them to remove when it runs out.
+/* Accounts for the space that the trash uses, and chooses which files to remove when space runs out.
  *
- * The entries of one user below one top-level directory form a share. The largest share loses its oldest entries first, so that the
- * deletions of one customer do not displace the files of the others. Shares are found by a hash, so two of them are occasionally
- * counted as one. The caller does all locking. */
+ * The entries of one user below one top-level directory form a share. The largest share loses its oldest
+ * entries first, so that the deletions of one customer do not displace the files of the others. Shares are
+ * found by a hash, so two of them are occasionally counted as one. The caller does all locking. */
 #pragma once
 
 #include "mirror/trash.h"
@@ -22,7 +22,7 @@ struct trash_queue {
         size_t count, capacity, next;
 };
 
-/* A trash_entry_fn whose `queue` is a struct trash_queue. */
+/* Adds an entry to `queue`, which is a struct trash_queue. This is a trash_entry_fn. */
 bool trash_queue_add(void *queue, const struct trash_entry *e);
 /* Sorts files in the order of their deletion, and directories from the bottom up. Directories are dropped from a queue that has files,
  * because files that are kept later may need their attributes. */
@@ -31,8 +31,9 @@ void trash_queue_clear(struct trash_queue *q);
 
 struct trash_share {
         int64_t bytes;
-        int64_t minute; /* in seconds since 1970; nothing older can be removed. 0: nothing can be removed */
-        bool listed;    /* that minute has not changed since `queue` was filled */
+        /* no entry older than this minute (seconds since 1970) can be removed; 0 if none can */
+        int64_t minute;
+        bool listed; /* the entries of that minute have not changed since `queue` was filled */
         struct trash_queue queue;
 };
 
@@ -42,20 +43,23 @@ struct trash_usage {
         struct trash_share share[TRASH_SHARES];
 };
 
-/* The bytes that an entry counts as. */
+/* Returns the number of bytes that an entry counts as. */
 int64_t trash_cost(const struct stat *st);
-/* The index of the share of the entry that was `path` in the mirrored directory. */
+/* Returns the index of the share for the entry that was `path` in the mirrored directory. */
 size_t trash_share_of(const char *path, const struct stat *st);
 
-/* `id` is that of struct trash_entry. */
+/* Counts an entry. `id` is as in struct trash_entry. */
 void trash_usage_add(struct trash_usage *u, const char *id, const struct stat *st);
 void trash_usage_subtract(struct trash_usage *u, const char *id, const struct stat *st);
 void trash_usage_merge(struct trash_usage *to, const struct trash_usage *from);
 void trash_usage_clear(struct trash_usage *u);
 
-/* Removes the entry from the directory `trash`, and subtracts it. False: the entry still exists. */
+/* Removes the entry from the directory `trash`, and subtracts its cost. Returns false if the entry still
+ * exists. */
 bool trash_usage_remove(struct trash_usage *u, int trash, const char *id);
-/* Whether a new entry of `share` can fit within `limit` without reducing another share to less than the entry's `cost`. */
+/* Returns true if a new entry of `share` can fit within `limit` without reducing another share to less than
+ * the entry's `cost`. */
 bool trash_usage_admits(const struct trash_usage *u, size_t share, int64_t cost, int64_t limit);
-/* Tries to remove the oldest entry of the largest share. `share` counts as `cost` bytes larger. False: there is nothing left to try. */
+/* Tries to remove the oldest entry of the largest share, counting `share` as `cost` bytes larger than it is.
+ * Returns false if there is nothing left to try. */
 bool trash_usage_evict(struct trash_usage *u, int trash, size_t share, int64_t cost);

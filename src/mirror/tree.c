@@ -1,3 +1,5 @@
+/* Opens a mirrored tree and its work area, resolves paths safely within it, and reads and writes extended
+ * attributes. */
 #include "mirror/tree.h"
 
 #include "base/text.h"
@@ -24,7 +26,7 @@
 
 const char *const tree_part_names[TREE_PARTS] = {"new", "swap", "held", "aside"};
 
-/* --- opening --- */
+/* --- Opening --- */
 
 static bool is_same(int a, int b)
 {
@@ -33,7 +35,8 @@ static bool is_same(int a, int b)
         return fstat(a, &x) == 0 && fstat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino;
 }
 
-/* "/srv/www" is "www" in "/srv" unless something is mounted there. */
+/* Opens the root through a private mount of its parent, and returns the parent's descriptor. Returns -1 if
+ * that does not lead to the directory `seen`, for example because the root is a mount point. */
 static int open_beside(const char *path, const char *name, int seen, int *ret_root)
 {
         char above[ITEM_PATH];
@@ -60,7 +63,7 @@ static int make_directory(int at, const char *name)
         return fd == -1 ? -errno : fd;
 }
 
-/* `at` stays the caller's. */
+/* Creates and opens the work area in `at`, which is not closed. */
 static int make_parts(struct tree *t, int at, const char *name)
 {
         int work = make_directory(at, TREE_WORK), own = -1, error = 0;
@@ -81,7 +84,7 @@ static int make_parts(struct tree *t, int at, const char *name)
         return error;
 }
 
-/* Nothing can be renamed from one btrfs subvolume into another. */
+/* Returns true if both are on the same device. A rename between btrfs subvolumes is impossible. */
 static bool is_same_device(int a, int b)
 {
         struct stat x, y;
@@ -189,7 +192,7 @@ bool tree_is_replaced(const struct tree *t)
                here.st_ino != root.st_ino;
 }
 
-/* --- in it --- */
+/* --- Access to the tree --- */
 
 int tree_open_path(const struct tree *t, const char *path, int flags)
 {
@@ -205,7 +208,8 @@ int tree_directory(const struct tree *t, const char *dir)
         return tree_open_path(t, dir[0] ? dir : ".", O_RDONLY | O_DIRECTORY);
 }
 
-/* The device number of a subvolume changes from one mount to the next. Its file system ID does not. */
+/* Calls fstat() and makes `st_ino` unique within the tree. A btrfs subvolume is identified by its file system
+ * ID, because its device number changes from one mount to the next. */
 static int identify(const struct tree *t, int fd, struct stat *ret_stat)
 {
         struct statfs fs;
@@ -303,7 +307,7 @@ enum tree_order tree_take_order(const char *path)
 
         if (n <= 0)
                 return TREE_ORDER_NONE;
-        int fd = apart_open(path); /* by its path it may be read-only */
+        int fd = apart_open(path); /* The path itself may be read-only. */
         bool taken = fd != -1 && fremovexattr(fd, APART_ORDER) == 0;
         if (fd != -1)
                 close(fd);
@@ -320,7 +324,7 @@ int tree_sync(const struct tree *t)
         return syncfs(t->root) == -1 ? -errno : 0;
 }
 
-/* --- extended attributes --- */
+/* --- Extended attributes --- */
 
 static bool is_mirrored(const char *name)
 {
@@ -336,7 +340,7 @@ static int by_name(const void *a, const void *b)
 
 #define ATTRIBUTES_MAX 64
 
-/* Each as its name, its end, the length and the value. */
+/* Encodes each attribute as its null-terminated name, a 16-bit big-endian length and the value. */
 static size_t write_extra(int fd, char *const *name, size_t count, uint8_t *to)
 {
         static const size_t most = ITEM_EXTRA;

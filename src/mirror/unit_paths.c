@@ -1,3 +1,5 @@
+/* Uses `systemctl bind` to restore a service's write access to the mirrored directory, without lifting any
+ * restriction that its unit declares. */
 #include "mirror/unit_paths.h"
 
 #include "base/file.h"
@@ -50,7 +52,8 @@ static bool find_unit(int pid, char unit[static UNIT_NAME])
         return start != end;
 }
 
-/* The arguments must be quoted. False: systemctl has failed, or its output is too long. */
+/* Runs systemctl. The arguments must be quoted for the shell. Returns false if the command fails or its
+ * output is too long. */
 static bool systemctl(const char *arguments, char ret_output[static PROPERTY])
 {
         char command[3 * PATH_MAX];
@@ -65,7 +68,8 @@ static bool systemctl(const char *arguments, char ret_output[static PROPERTY])
         return pclose(answer) == 0 && n < PROPERTY - 1;
 }
 
-/* False also if the value cannot be split at spaces. */
+/* Reads a property of the unit. Returns false on failure, or if the value contains quoting and so cannot be
+ * split at spaces. */
 static bool read_property(const struct service *s, const char *name, char ret_value[static PROPERTY])
 {
         char arguments[UNIT_NAME + 64];
@@ -81,7 +85,8 @@ static bool is_same_file(const char *a, const char *b)
         return stat(a, &x) == 0 && stat(b, &y) == 0 && x.st_dev == y.st_dev && x.st_ino == y.st_ino;
 }
 
-/* systemd changes the mount namespace of the main process. */
+/* Returns true if the process shares the mount namespace of the unit's main process, which is the only one
+ * that systemd changes. */
 static bool is_in_main_namespace(const struct service *s)
 {
         char pid[PROPERTY], own[64], of_main[64];
@@ -106,7 +111,8 @@ static bool is_declared_read_only(const struct service *s, const char *target)
         return false;
 }
 
-/* A new mount would hide the mounts below it, and would have the flags of its source. */
+/* Returns true if a new mount would lift a restriction. It would hide the mounts below it, and would have the
+ * flags of its source. */
 static bool would_lift_restriction(const struct service *s, const char *source, const char *target)
 {
         struct statvfs own, seen;
@@ -138,7 +144,8 @@ static void mount_again(const struct service *s, const char *source, const char 
                 log_info("%s: restored the write access of %s to %s", s->tree, s->result->unit, target);
 }
 
-/* `target` is where the service sees `path`; NULL: at the same place. */
+/* Restores write access to one declared path. `target` is where the service sees `path`, or NULL if that is
+ * the same path. */
 static void restore_path(const struct service *s, const char *path, const char *target)
 {
         char source[PATH_MAX], seen[PATH_MAX];

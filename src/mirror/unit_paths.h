@@ -1,4 +1,5 @@
-/* unit_paths.h - gives a systemd service the write access that its unit declares, after the node has become the primary (stranded.h). */
+/* Gives a systemd service the write access that its unit declares, after the node has become the primary
+ * (stranded.h). */
 #pragma once
 
 #include <limits.h>
@@ -9,10 +10,11 @@
 struct unit_paths {
         char unit[UNIT_NAME];
         bool declared; /* ReadWritePaths= or BindPaths= names something in the mirrored directory */
-        char read_only[PATH_MAX]; /* one such path that the process still cannot write to; "": none */
+        char read_only[PATH_MAX]; /* one such path that the process still cannot write to, or "" */
 };
 
-/* Whether `path` is on a read-only mount for that process. */
+/* Returns true if `path` is on a read-only mount for this process. */
 bool unit_sees_read_only(int pid, const char *path);
-/* Has systemd mount the declared paths again that are read-only for the process. `tree` is the real path of the mirrored directory. */
+/* Asks systemd to mount again those declared paths that are read-only for the process. `tree` is the real
+ * path of the mirrored directory. */
 void unit_paths_restore(int pid, const char *tree, struct unit_paths *ret);

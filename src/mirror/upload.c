@@ -1,3 +1,4 @@
+/* Announces a large file that is still being written on the primary, so that replicas can prefetch it. */
 #include "mirror/upload.h"
 
 #include "base/text.h"
@@ -6,13 +7,13 @@
 #include <string.h>
 #include <unistd.h>
 
-#define REPLACEABLE_MS 100 /* without a note, after which another file may take the place */
+#define REPLACEABLE_MS 100 /* time without upload_note() after which another file may be tracked instead */
 #define EXPIRED_MS                                                                                           \
-        60000 /* after which the file is no longer announced; the scan that hashes it makes no note */
+        60000 /* time after which the file is not announced any more; long, because the scan that hashes it does not call upload_note() */
 
 static struct {
         pthread_mutex_t lock;
-        char dir[ITEM_PATH], name[ITEM_NAME]; /* "": there is none */
+        char dir[ITEM_PATH], name[ITEM_NAME]; /* `name` is "" if no file is tracked */
         int64_t noted_ms;
 } upload = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
@@ -32,7 +33,8 @@ void upload_note(const char *dir, const char *name, uint64_t size)
         pthread_mutex_unlock(&upload.lock);
 }
 
-/* If a replica has an older version of the file, the differences probably cost less than the whole file. */
+/* Returns true if an older version of the file is published. A delta transfer then probably costs less than
+ * prefetching the whole file. */
 static bool is_published(struct manifest *m, const struct say_upload *u)
 {
         struct row r;

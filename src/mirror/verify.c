@@ -1,3 +1,5 @@
+/* Runs `haven mirror verify` on one node: compares the entries with the primary's, checks the contents, and
+ * optionally repairs them. */
 #include "mirror/verify.h"
 
 #include "base/text.h"
@@ -7,16 +9,17 @@
 #include <string.h>
 #include <unistd.h>
 
-#define PROGRESS_EVERY 1000  /* ms */
-#define DISCONNECTED   10000 /* ms after which a replica is verified without a comparison */
-#define POLL_US        50000
+#define PROGRESS_EVERY 1000 /* ms between progress rows */
+/* ms without a connection after which a replica is verified without a comparison */
+#define DISCONNECTED 10000
+#define POLL_US      50000
 
 struct verification {
         struct mirror_request *request;
         struct checker checker;
         int64_t reported_ms;
         uint64_t files, bytes, skipped;
-        uint64_t unlisted; /* mismatches for which the list of damage had no room */
+        uint64_t unlisted; /* mismatches that did not fit into the list of damaged files */
         json_t *found;     /* a row for each mismatch, with the member "inode" */
 };
 
@@ -43,7 +46,8 @@ static bool report_progress(void *user, uint64_t bytes)
         return reply(v, "progress", json_pack("{s:I}", "files", (json_int_t)v->files));
 }
 
-/* False: the entries of this replica could not be compared with the primary's. */
+/* Waits for a full scan and comparison. Returns false if this replica's entries could not be compared with
+ * the primary's. */
 static bool compare_entries(struct verification *v, uint64_t *ret_missing)
 {
         uint64_t ticket = repair_request_comparison();
@@ -59,7 +63,7 @@ static bool compare_entries(struct verification *v, uint64_t *ret_missing)
         return true;
 }
 
-/* Releases the row. */
+/* Verifies one file, and releases the row. */
 static void check_row(struct verification *v, const char *dir, struct row *r)
 {
         struct damage d, listed;
@@ -83,7 +87,8 @@ static void check_row(struct verification *v, const char *dir, struct row *r)
         json_array_append_new(v->found, request_set_name(row, "path", d.path));
 }
 
-/* The directories below a path begin with the bytes of that path, and are therefore adjacent in the manifest. */
+/* Verifies the file `path` or all files below it. The directories below a path share it as a prefix, and are
+ * therefore adjacent in the manifest. */
 static int check_files(struct verification *v, const char *path)
 {
         struct checker_cursor at;

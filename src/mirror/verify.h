@@ -1,6 +1,8 @@
-/* verify.h - the operation `verify`: checks this node's files below a path at full speed, and repairs them if "repair" is true.
+/* The handler of the request `verify` (request.h). It checks this node's files below a path at full speed,
+ * and repairs them if "repair" is true.
  *
- * Every row has "node" and "type": "progress", "file" (one for each mismatch) or "summary" (the last row). */
+ * Every row of the reply has "node" and "type". The type is "progress", "file" (one row for each mismatch) or
+ * "summary" (the last row). */
 #pragma once
 
 #include "mirror/request.h"

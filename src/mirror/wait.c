@@ -1,3 +1,5 @@
+/* Runs `haven mirror wait` on the primary: has all changes published, and polls until the replicas have
+ * confirmed them (M31). */
 #include "mirror/wait.h"
 
 #include "base/duration.h"
@@ -8,18 +10,18 @@
 #include <unistd.h>
 
 #define POLL_US    10000
-#define OFFLINE_MS 10000 /* for which a replica may be disconnected */
+#define OFFLINE_MS 10000 /* how long to wait for a replica that is disconnected */
 
 struct progress {
-        int64_t connected_ms; /* when it was last seen connected */
-        int64_t asked_ms;     /* of its first request for changes after the publication; 0: none yet */
-        bool applied;         /* it had nothing left to do, after it had been sent the awaited version */
+        int64_t connected_ms; /* when the replica was last seen connected */
+        int64_t asked_ms;     /* time of its first request for changes after the publication; 0 if none yet */
+        bool applied;         /* the replica had no unfinished entry after it was sent the target version */
         bool current;
 };
 
 struct wait {
         struct mirror_request *request;
-        struct stamp target; /* line 0: the changes have not been published yet */
+        struct stamp target; /* `line` is 0 until the changes have been published */
         int64_t published_ms;
         char unpublished[TREE_WHY];
         size_t count;
@@ -27,8 +29,9 @@ struct wait {
         struct progress progress[REPLICAS_MAX];
 };
 
-/* A position does not cover deletions that have failed, nor the attributes of the top directory. The replica must therefore also have
- * processed an answer that was given after the publication, and have had nothing unfinished. */
+/* Checks whether a replica is up to date. A position covers neither failed deletions nor the attributes of
+ * the root directory. The replica must therefore also have processed a reply that was sent after the
+ * publication, with no entry left unfinished. */
 static void update_progress(const struct wait *w, const struct receiver *is, struct progress *p)
 {
         if (!w->target.line || is->heard_ms <= w->published_ms)
@@ -52,7 +55,8 @@ static size_t update(struct wait *w, int64_t now)
                         p->connected_ms = now;
                         update_progress(w, &w->replica[i].state, p);
                 }
-                /* a replica cannot connect before the primary's first scan has ended */
+                /* Count the timeout from the publication too, because a replica cannot connect before the
+                 * primary's first scan has ended. */
                 awaited += !p->current &&
                            (now - p->connected_ms < OFFLINE_MS || now - w->published_ms < OFFLINE_MS);
         }

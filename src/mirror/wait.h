@@ -1,6 +1,8 @@
-/* wait.h - the operation `wait`, on the primary: ends when every replica has all changes that were made before the request (M31).
+/* The handler of the request `wait` (request.h) on the primary. It returns when every replica has all changes
+ * that were made before the request (M31).
  *
- * The argument "timeout_ms" limits the wait. The reply has one row for each replica, with "node", "current" and "text". */
+ * The argument "timeout_ms" limits the wait. The reply has one row for each replica, with "node", "current"
+ * and "text". */
 #pragma once
 
 #include "mirror/request.h"

@@ -1,3 +1,4 @@
+/* Translates fanotify events into marks, which tell the next scan which paths to examine (M3). */
 #include "mirror/watch.h"
 
 #include "base/privilege.h"
@@ -18,7 +19,7 @@
         (FAN_CREATE | FAN_DELETE | FAN_MOVED_FROM | FAN_MOVED_TO | FAN_CLOSE_WRITE | FAN_MODIFY |            \
          FAN_ATTRIB | FAN_ONDIR)
 
-/* Since Linux 5.17 who removes a name is told with the file, which may have others. */
+/* Since Linux 5.17, the event for a removed name also identifies the file, which may have other names. */
 #ifdef FAN_REPORT_DFID_NAME_TARGET
 #define TOLD FAN_REPORT_DFID_NAME_TARGET
 #else
@@ -30,16 +31,17 @@ struct watch {
         const struct tree *tree;
         pid_t self;
         struct writes writes;
-        char prefix[LONG_PATH]; /* the root, as the kernel calls it */
+        char prefix[LONG_PATH]; /* the root's path according to the kernel */
         size_t prefix_size;
-        size_t last_size;                                         /* 0: none */
-        uint8_t last[sizeof(struct file_handle) + MAX_HANDLE_SZ]; /* the directory that was told of last, */
-        char dir[ITEM_PATH];                                      /* and where it is; */
-        bool inside;                                              /* false: not in the tree */
+        size_t last_size; /* size of `last`; 0 if no handle is cached */
+        /* file handle of the directory in the previous event */
+        uint8_t last[sizeof(struct file_handle) + MAX_HANDLE_SZ];
+        char dir[ITEM_PATH]; /* that directory's path in the tree */
+        bool inside;         /* that directory is in the tree */
 };
 
-/* What a copy does in its work area is a dozen events a file, all of them our own. Before Linux 6.0 they are read, and
- * passed over. */
+/* Suppresses events from the work area, where a replica causes about a dozen for each file. Before Linux 6.0,
+ * these events are read and discarded. */
 static void ignore_work_area(const struct watch *w, const struct tree *t)
 {
 #ifdef FAN_MARK_IGNORE_SURV
@@ -63,7 +65,7 @@ struct watch *watch_new(const struct tree *t)
         w->tree = t;
         w->self = getpid();
         w->prefix_size = long_path_of(t->root, 0, w->prefix);
-        if (w->prefix_size == 1) /* "/" */
+        if (w->prefix_size == 1) /* The root is "/". */
                 w->prefix_size = 0;
         w->fd = fanotify_init(FAN_CLASS_NOTIF | TOLD | FAN_CLOEXEC | FAN_NONBLOCK, O_RDONLY);
         if (w->fd == -1 && errno == EINVAL)
@@ -115,19 +117,21 @@ int watch_pending(const struct watch *w)
 bool watch_wait(const struct watch *w, span most)
 {
         struct pollfd p = {.fd = w->fd, .events = POLLIN};
-        struct timespec t = {.tv_nsec = most.us > 0 ? most.us * 1000 : 0}; /* less than a second */
+        /* The timeout is less than a second. */
+        struct timespec t = {.tv_nsec = most.us > 0 ? most.us * 1000 : 0};
 
         return ppoll(&p, 1, &t, NULL) > 0;
 }
 
-/* Where that directory is. What happens in it changes its own dates, too, which the one above it shows. */
+/* Caches the directory at the absolute `path` if it is in the tree. Also marks the directory's own entry,
+ * because changes in a directory alter its timestamps. */
 static void enter(struct watch *w, const char *path, struct marks *marks)
 {
         char above[ITEM_PATH];
 
         if (strncmp(path, w->prefix, w->prefix_size) != 0 ||
             (path[w->prefix_size] != '/' && path[w->prefix_size] != '\0'))
-                return; /* elsewhere on the file system */
+                return; /* The directory is elsewhere on the file system. */
         path += w->prefix_size;
         path += *path == '/';
         if (strncmp(path, TREE_WORK "/", sizeof(TREE_WORK)) == 0 || strlen(path) >= ITEM_PATH)
@@ -139,7 +143,8 @@ static void enter(struct watch *w, const char *path, struct marks *marks)
                 marks_add_name(marks, above, name);
 }
 
-/* Whoever writes a hundred files into a directory makes hundreds of events there: one way to its name is enough. */
+/* Returns true if the handle is that of the previous event's directory, and otherwise remembers it. Writing
+ * many files into one directory causes hundreds of events, and its path needs resolving only once. */
 static bool is_last(struct watch *w, const struct file_handle *h)
 {
         size_t n = sizeof(*h) + h->handle_bytes;
@@ -158,15 +163,16 @@ static void find(struct watch *w, struct file_handle *h, struct marks *marks)
         w->inside = false;
         int fd = open_by_handle_at(w->root, h, O_PATH | O_DIRECTORY | O_CLOEXEC);
         if (fd == -1) {
-                marks->whole |= errno == EMFILE || errno == ENFILE || errno == ENOMEM; /* the event is lost */
-                return; /* gone: the one above it tells */
+                /* The event is lost. */
+                marks->whole |= errno == EMFILE || errno == ENFILE || errno == ENOMEM;
+                return; /* Otherwise the directory is gone, and its parent gets an event. */
         }
         if (long_path_of(fd, w->prefix_size / 2 + 1, path) > 0)
                 enter(w, path, marks);
         close(fd);
 }
 
-/* `info` says whose file it is: its names, or those that are left of it, are looked at. */
+/* Marks all remaining names of the file that `info` identifies, if it has at least `least` links. */
 static void find_names(const struct watch *w, struct fanotify_event_info_fid *info, nlink_t least,
                        struct marks *marks)
 {
@@ -174,14 +180,15 @@ static void find_names(const struct watch *w, struct fanotify_event_info_fid *in
         int fd = open_by_handle_at(w->root, (struct file_handle *)info->handle, O_PATH | O_CLOEXEC);
 
         if (fd == -1)
-                return; /* it had no other */
+                return; /* The file had no other name. */
         if (tree_stat(w->tree, fd, "", &st) == 0 && S_ISREG(st.st_mode) && st.st_nlink >= least)
                 marks_add_inode(marks, st.st_ino);
         close(fd);
 }
 
-/* A name that came, was written through and went between two looks is in no manifest: only the file itself leads to its other
- * names. `info` is what says where the name was; what says whose it was follows. */
+/* Marks the other hard links of a file whose name was removed. A name that was created, written through and
+ * removed between two scans is not in the manifest, so only the inode leads to the other names. `info` is the
+ * record for the directory; the record for the file follows it. */
 static void find_others(const struct watch *w, const struct fanotify_event_metadata *e,
                         struct fanotify_event_info_fid *info, struct marks *marks)
 {
@@ -194,7 +201,7 @@ static void find_others(const struct watch *w, const struct fanotify_event_metad
                 find_names(w, info, e->mask & FAN_DELETE ? 1 : 2, marks);
 }
 
-/* `info` is what follows the event's head. */
+/* Processes one event. `info` is the first record after the event's header. */
 static void take(struct watch *w, const struct fanotify_event_metadata *e,
                  struct fanotify_event_info_fid *info, struct marks *marks)
 {
@@ -202,7 +209,8 @@ static void take(struct watch *w, const struct fanotify_event_metadata *e,
                 marks->whole = true;
         if (e->pid == w->self || e->event_len < sizeof(*e) + sizeof(*info))
                 return;
-        /* the number of its names has changed; of one whose name another file has taken, nothing else tells */
+        /* The file's link count may have changed. No other event identifies a file whose name another file
+         * has taken. */
         if (info->hdr.info_type == FAN_EVENT_INFO_TYPE_FID && e->mask & FAN_ATTRIB)
                 find_names(w, info, 1, marks);
         if (info->hdr.info_type != FAN_EVENT_INFO_TYPE_DFID &&
@@ -216,7 +224,8 @@ static void take(struct watch *w, const struct fanotify_event_metadata *e,
         const char *name = info->hdr.info_type == FAN_EVENT_INFO_TYPE_DFID_NAME
                                    ? (const char *)h->f_handle + h->handle_bytes
                                    : ".";
-        marks_add_name(marks, w->dir, strcmp(name, ".") == 0 ? "" : name); /* ".": the directory itself */
+        /* "." stands for the directory itself. */
+        marks_add_name(marks, w->dir, strcmp(name, ".") == 0 ? "" : name);
         if (e->mask & (FAN_DELETE | FAN_MOVED_FROM) && !(e->mask & FAN_ONDIR))
                 find_others(w, e, info, marks);
 }
@@ -227,10 +236,11 @@ void watch_read(struct watch *w, struct marks *marks)
         ssize_t n;
 
         while ((n = read(w->fd, buffer, sizeof(buffer))) > 0) {
-                /* copied: names are of any length, and the next event may stand where no 64 bits may be read */
+                /* Each header is copied, because names have any length and the next event may not be aligned
+                 * for 64-bit reads. */
                 struct fanotify_event_metadata e;
 
-                w->last_size = 0; /* it may have been moved since */
+                w->last_size = 0; /* The cached directory may have been moved since the last read. */
                 for (char *at = buffer; n >= (ssize_t)sizeof(e); at += e.event_len, n -= e.event_len) {
                         memcpy(&e, at, sizeof(e));
                         if (e.event_len < sizeof(e) || e.event_len > (size_t)n)

@@ -1,5 +1,6 @@
-/* watch.h - where something changes in the tree, as the kernel tells it (fanotify(7), the whole file system). It
- * is only the hurry: the truth is the look (M3). What this process does itself is not told. */
+/* Receives file events for the tree from the kernel (fanotify(7), for the whole file system). Events only say
+ * where to scan without delay; the scan determines what has changed (M3). Changes that this process makes
+ * itself are not reported. */
 #pragma once
 
 #include "base/instant.h"
@@ -9,17 +10,18 @@
 
 struct watch;
 
-/* NULL: this file system or machine has no such thing; `errno` says why. */
+/* Starts watching. Returns NULL with `errno` set if file events are unavailable. */
 struct watch *watch_new(const struct tree *t);
 void watch_free(struct watch *w);
-/* For a test that changes the tree itself: what this process does is told from now on, too. */
+/* Reports this process's own changes as well. For tests that change the tree themselves. */
 void watch_own(struct watch *w);
-/* Becomes readable when there is something. */
+/* Returns a descriptor that becomes readable when events are queued. */
 int watch_fd(const struct watch *w);
-/* Something that grows with what is there to be read. */
+/* Returns a number that grows with the amount of queued events. */
 int watch_pending(const struct watch *w);
-/* Whether there is something to be read, or is soon. */
+/* Waits at most `most`, which must be less than a second. Returns true if events are queued. */
 bool watch_wait(const struct watch *w, span most);
-/* The writes in the whole file system, as far as their events have been read. */
+/* Returns the record of writes in the whole file system, as far as their events have been read. */
 const struct writes *watch_writes(const struct watch *w);
+/* Reads all queued events, and adds the affected paths to `marks`. */
 void watch_read(struct watch *w, struct marks *marks);

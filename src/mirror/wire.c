@@ -1,3 +1,4 @@
+/* Implements the handshake, framing, compression, encryption and rate limit of mirror connections. */
 #include "mirror/wire.h"
 
 #include "mirror/gcm.h"
@@ -20,19 +21,19 @@
 #define PROOF  32
 #define KEY    32
 #define ANSWER (KEY + PROOF)
-#define FRAME  65536 /* of messages */
+#define FRAME  65536 /* maximum bytes of messages in one frame */
 #define PACKED (1 + FRAME + FRAME / 128 + 64)
 #define SEALED (PACKED + crypto_secretstream_xchacha20poly1305_ABYTES)
-#define SMALL  256    /* bytes that are not worth packing */
-#define DULL   15     /* frames that are not tried after a large one that could not be packed */
-#define UNUSED 100000 /* us of silence that count for what is sent after them */
+#define SMALL  256    /* frames up to this size are not worth compressing */
+#define DULL   15     /* frames that are sent uncompressed after a large frame did not compress */
+#define UNUSED 100000 /* maximum microseconds of idle time that the rate limit credits */
 
-#define LENGTH      4 /* bytes before each frame */
+#define LENGTH      4 /* size of the length field before each frame */
 #define LARGE_BIT   0x80000000U
 #define LARGE_HEAD  2
 #define LARGE_FRAME (LENGTH + LARGE_HEAD + WIRE_LARGE + GCM_TAG)
-#define SAMPLE      (1 << 20) /* bytes over which the speed is measured, */
-#define SAMPLE_FAST 500000    /* and the us that they take at most on a fast connection */
+#define SAMPLE      (1 << 20) /* number of bytes over which the speed is measured */
+#define SAMPLE_FAST 500000    /* maximum microseconds that these bytes take on a fast connection */
 
 _Static_assert(WIRE_HELLO == 16 + 4 + KEY + PROOF + 16, "what it is made of");
 _Static_assert(crypto_kx_PUBLICKEYBYTES == KEY && crypto_kx_SESSIONKEYBYTES == KEY, "X25519's keys");
@@ -43,23 +44,23 @@ struct large {
 
 struct wire {
         int fd, error;
-        const _Atomic uint64_t *rate; /* NULL: no limit */
-        int64_t free_at;              /* us: when the next frame may leave */
-        unsigned dull;                /* so many more are taken for films and the like */
+        const _Atomic uint64_t *rate; /* NULL means no limit */
+        int64_t free_at;              /* when the next frame may be sent, in microseconds */
+        unsigned dull; /* remaining frames that are assumed to be incompressible, such as video */
         crypto_secretstream_xchacha20poly1305_state out, in;
-        uint64_t frames_out, frames_in; /* ordinary ones */
+        uint64_t frames_out, frames_in; /* numbers of ordinary frames */
         struct gcm large_out, large_in;
         struct large *sending, *receiving; /* NULL until they are needed */
         size_t sample_bytes;
-        int64_t sample_began; /* us */
+        int64_t sample_began; /* in microseconds */
         bool fast;
-        struct writer writer; /* of the frame that waits */
-        uint8_t *part;        /* of the message that is begun */
-        struct reader reader; /* of the frame received last */
+        struct writer writer; /* writes the frame that is being assembled */
+        uint8_t *part;        /* start of the message that is being written */
+        struct reader reader; /* reads the frame that was received last */
         uint8_t frame[FRAME], heard[FRAME], packed[PACKED], sealed[LENGTH + SEALED];
 };
 
-/* --- bytes --- */
+/* --- Socket I/O --- */
 
 static int fail(struct wire *w, int error)
 {
@@ -96,7 +97,7 @@ static int receive_all(int fd, void *bytes, size_t n)
         return 0;
 }
 
-/* --- who is there --- */
+/* --- Handshake --- */
 
 static void prove(const uint8_t secret[static WIRE_SECRET], char side, const void *a, size_t an,
                   const void *b, size_t bn, uint8_t proof[static PROOF])
@@ -111,7 +112,7 @@ static void prove(const uint8_t secret[static WIRE_SECRET], char side, const voi
         sodium_memzero(&state, sizeof(state));
 }
 
-/* The cluster's key goes into the keys of the connection, too. */
+/* Mixes the shared key into a session key. */
 static void mix(const uint8_t secret[static WIRE_SECRET], uint8_t key[static KEY])
 {
         uint8_t mixed[KEY];
@@ -161,7 +162,8 @@ static struct wire *give_up(struct wire *w, int error)
         return NULL;
 }
 
-/* From here on only the other machine's end counts. */
+/* Replaces the handshake's timeouts with TCP keepalives, so that only a failure of the peer's machine ends a
+ * wait. */
 static void be_patient(int fd)
 {
         struct timeval for_ever = {0};
@@ -176,7 +178,7 @@ static void be_patient(int fd)
         setsockopt(fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &ms, sizeof(ms));
 }
 
-/* Each side's stream begins with a header of its own. */
+/* Exchanges the headers that begin the encrypted stream in each direction. */
 static int begin_streams(struct wire *w, uint8_t send_key[static KEY], uint8_t receive_key[static KEY])
 {
         uint8_t header[crypto_secretstream_xchacha20poly1305_HEADERBYTES];
@@ -194,7 +196,8 @@ static int begin_streams(struct wire *w, uint8_t send_key[static KEY], uint8_t r
         return error;
 }
 
-/* The other side is known, or `error` says why not. */
+/* Starts the encrypted streams after the peer has been authenticated, or closes the connection if `error` is
+ * set. */
 static struct wire *begin(struct wire *w, const uint8_t secret[static WIRE_SECRET], uint8_t in[static KEY],
                           uint8_t out[static KEY], int error)
 {
@@ -229,7 +232,7 @@ struct wire *wire_call(int fd, const uint8_t secret[static WIRE_SECRET], uint32_
         return begin(w, secret, in, out, error);
 }
 
-/* By which of the secrets it was made; `count`: by none. */
+/* Returns the index of the key that authenticates `hello`, or `count` if none does. */
 static size_t find_secret(const uint8_t hello[static WIRE_HELLO], const struct wire_secret *known,
                           size_t count)
 {
@@ -252,7 +255,7 @@ struct wire *wire_answer(int fd, const struct wire_secret *known, size_t count, 
         size_t which = error ? count : find_secret(hello, known, count);
         if (!error && which == count)
                 error = -EACCES;
-        if (error) { /* a stranger costs no memory */
+        if (error) { /* No memory is allocated for an unauthenticated peer. */
                 close(fd);
                 errno = -error;
                 return NULL;
@@ -296,9 +299,9 @@ void wire_interrupt(struct wire *w)
         shutdown(w->fd, SHUT_RDWR);
 }
 
-/* --- frames --- */
+/* --- Frames --- */
 
-/* The size of the compressed bytes. 0: compression does not help. */
+/* Returns the compressed size, or 0 if compression does not help. */
 static size_t compress(struct wire *w, uint8_t *to, size_t room, const uint8_t *bytes, size_t n)
 {
         if (w->dull > 0) {
@@ -312,7 +315,7 @@ static size_t compress(struct wire *w, uint8_t *to, size_t room, const uint8_t *
         return 0;
 }
 
-/* The first byte says whether it is packed. */
+/* Copies the frame to `w->packed`, compressed if that helps. The first byte says whether it is compressed. */
 static size_t pack(struct wire *w, size_t n)
 {
         size_t packed = compress(w, w->packed + 1, PACKED - 1, w->frame, n);
@@ -336,7 +339,7 @@ static int64_t now_us(void)
         return t.tv_sec * 1000000LL + t.tv_nsec / 1000;
 }
 
-/* Waits until so many bytes may leave. The end of the connection ends that, too. */
+/* Waits until the rate limit allows `n` more bytes, or until the connection ends. */
 static void await_turn(struct wire *w, size_t n)
 {
         uint64_t rate = w->rate ? *w->rate : 0;
@@ -368,7 +371,7 @@ static void measure_speed(struct wire *w, size_t n)
         w->sample_bytes = 0;
 }
 
-/* `frame` has room for the length, which is followed by `n` bytes. */
+/* Sends a frame. `frame` has room for the length field, followed by `n` bytes of data. */
 static int send_frame(struct wire *w, uint8_t *frame, size_t n, uint32_t flags)
 {
         uint32_t length = htonl((uint32_t)n | flags);
@@ -380,7 +383,8 @@ static int send_frame(struct wire *w, uint8_t *frame, size_t n, uint32_t flags)
         return error ? fail(w, error) : 0;
 }
 
-/* The associated data of an ordinary frame, and its size. Without large frames there is none, as in earlier releases. */
+/* Builds the associated data of an ordinary frame, which is the number of large frames so far, and returns
+ * its size. Without large frames there is none, as in earlier releases. */
 static size_t count_large(const struct gcm *g, uint8_t ret_bytes[static 8])
 {
         struct writer to;
@@ -435,7 +439,7 @@ static int receive_ordinary(struct wire *w, uint32_t length)
         return 0;
 }
 
-/* --- large frames: whether the content is compressed, the tag of the message, and the content --- */
+/* --- Large frames: a compression flag, the message's tag, and the content --- */
 
 static bool allocate(struct large **buffers)
 {
@@ -489,7 +493,7 @@ static int receive_large(struct wire *w, uint32_t length, uint8_t *ret_tag, stru
         return 0;
 }
 
-/* --- messages --- */
+/* --- Messages --- */
 
 struct writer *wire_begin(struct wire *w, uint8_t tag, size_t size)
 {

@@ -1,3 +1,4 @@
+/* Records the times of write events in a fixed-size table that is indexed by a hash of the file handle. */
 #include "mirror/writes.h"
 
 #include "mirror/mirror.h"
@@ -41,7 +42,8 @@ void writes_note(struct writes *w, uint64_t mask, const char *records, size_t si
                         return;
                 }
         }
-        writes_lose(w); /* an overflow, or a kernel before 5.17, which does not identify the file */
+        /* The queue has overflowed, or the kernel is older than 5.17 and does not identify the file. */
+        writes_lose(w);
 }
 
 bool writes_none_since(const struct writes *w, int fd, int64_t since_ms)

@@ -1,3 +1,4 @@
+/* Checks by their creation times whether all published files below a directory are new. */
 #include "mirror/young.h"
 
 #include <fcntl.h>
@@ -12,11 +13,12 @@ static bool is_older(int fd, const char *name, int64_t than)
         struct statx st;
 
         if (statx(fd, name, AT_SYMLINK_NOFOLLOW, STATX_BTIME, &st) == -1)
-                return false; /* it is gone */
+                return false; /* The file is gone. */
         return !(st.stx_mask & STATX_BTIME) || st.stx_btime.tv_sec * SECOND + st.stx_btime.tv_nsec < than;
 }
 
-/* Of directories what is in them counts. False: one is older. */
+/* Counts the files below `dir` recursively. Returns false if one of them was created before `since`; the age
+ * of directories is ignored. */
 static bool count(struct look *l, const char *dir, int64_t since, size_t *files)
 {
         int fd = tree_directory(l->tree, dir);

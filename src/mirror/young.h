@@ -1,7 +1,9 @@
-/* young.h - what came with a database that is being made: it was told before that was known for one. */
+/* Recognizes a database directory that has just been created. Some of its files were published before a scan
+ * could identify the directory as a database. */
 #pragma once
 
 #include "mirror/look.h"
 
-/* Whether there are files in that directory of the tree, and all that were told are younger than look->young. */
+/* Returns true if the manifest has files below `dir`, and all of them were created within the last `l->young`
+ * ns. */
 bool young_is(struct look *l, const char *dir);
