@@ -1,3 +1,5 @@
+/* The haven-core side of the health checks. It supervises the haven-checker process, sends it the check
+ * definitions and passes its reports to the caller. */
 #include "monitor/checker_inside.h"
 
 #include "base/duration.h"
@@ -14,15 +16,15 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define SILENT_TICKS_MAX 4    /* without a packet: frozen */
-#define LEAVE_MS         1000 /* from closing the socket to killing a checker that did not see it */
+#define SILENT_TICKS_MAX 4    /* Ticks without a packet until the process counts as hung. */
+#define LEAVE_MS         1000 /* Time that the process has to exit after its socket is closed. */
 #define CHECKS_IN_A_TURN 64
 
 static const span retry_least = {100 * 1000};
 static const span retry_most = {10 * 1000 * 1000};
-static const span lived_well = {60 * 1000 * 1000}; /* the next death counts as the first again */
+static const span lived_well = {60 * 1000 * 1000}; /* After running this long, the restart delay is reset. */
 
-/* The socket to one process; it outlives the process by one turn of the loop. */
+/* The socket to one haven-checker process. It is freed one event loop iteration after it is closed. */
 struct link {
         uv_poll_t poll;
         struct checker *checker;
@@ -55,7 +57,7 @@ static void past_free(struct outcome *past)
         free(past);
 }
 
-/* Without memory, what was known before stays. */
+/* Stores the last trap message. If allocation fails, the previous message is kept. */
 static void set_past(struct wanted *w, instant told, int detail, const char *said)
 {
         struct outcome *past = calloc(1, sizeof(*past));
@@ -124,7 +126,7 @@ static void forget_stopping(struct checker *c)
                 wanted_free(table_take(&c->stopping, id));
 }
 
-/* Nobody looks any more: no state is known, and the next process begins without a history. */
+/* Sets all checks to unknown because no process runs them. The next process starts without their history. */
 static void all_unknown(struct checker *c, int error)
 {
         bool hopeless = c->retry_after.us == retry_most.us;
@@ -146,7 +148,7 @@ static void all_unknown(struct checker *c, int error)
         c->untold = 0;
 }
 
-/* The process is no more, or was never there: say so, and try again later. */
+/* Handles a process that has exited or could not be started: logs the error and schedules a restart. */
 static void process_lost(struct checker *c, const char *why, int error)
 {
         char wait[DURATION_TEXT];
@@ -193,7 +195,8 @@ static void process_kill(struct checker *c, const char *why)
         process_lost(c, why, 0);
 }
 
-/* Both ends of the socket, ours on the loop. */
+/* Creates the socket pair, registers haven-core's end with the event loop, and returns the other end in
+ * `ret_child_fd`. */
 static int link_open(struct checker *c, int *ret_child_fd)
 {
         struct link *link = calloc(1, sizeof(*link));
@@ -263,7 +266,8 @@ static void on_timer(uv_timer_t *timer)
         }
 }
 
-/* False when the socket takes no more. A broken one is noticed by the exit that broke it. */
+/* Sends a packet. Returns false if the socket is full or broken. A broken socket is handled when the exit of
+ * the process is reported. */
 static bool tell(struct checker *c, const struct packet *p)
 {
         uint8_t bytes[PACKET_MAX];
@@ -272,7 +276,7 @@ static bool tell(struct checker *c, const struct packet *p)
         return send(c->link->fd, bytes, n, MSG_DONTWAIT | MSG_NOSIGNAL) != -1;
 }
 
-/* Sends what the process has not been told; true when that is all. */
+/* Sends the pending STOP and START packets. Returns true if all were sent. */
 static bool tell_all(struct checker *c)
 {
         struct wanted *w;
@@ -308,12 +312,12 @@ static bool tell_all(struct checker *c)
         return true;
 }
 
-/* Brings the process to what is wanted: there or not, and told everything. */
+/* Starts or stops the process as needed, and arranges for pending packets to be sent. */
 static void checker_settle(struct checker *c)
 {
         if (c->wanted.count == 0) {
                 forget_stopping(c);
-                link_close(c); /* it ends on EOF */
+                link_close(c); /* haven-checker exits on EOF. */
                 if (c->child != NULL)
                         child_forget(c->child, LEAVE_MS);
                 c->child = NULL;
@@ -349,7 +353,7 @@ static void take_report(struct checker *c, const struct packet *p)
         bool changed;
 
         if (w == NULL || w->generation != p->generation)
-                return; /* of a check that was stopped or replaced meanwhile */
+                return; /* The check has since been stopped or replaced. */
         changed = w->verdict.state != p->verdict.state;
         w->verdict = p->verdict;
         set_outcome(w, &p->outcome, p->said);
@@ -359,7 +363,8 @@ static void take_report(struct checker *c, const struct packet *p)
         give_result(c, w, changed);
 }
 
-/* It may have been put aside before a report that has come meanwhile, or the check be another. */
+/* Processes a batched report of an unchanged result. The report is ignored if a newer one has overtaken it,
+ * or if the check has been replaced. */
 static void take_steady(struct checker *c, const struct steady *s)
 {
         struct wanted *w = table_find(&c->wanted, s->id);
@@ -371,7 +376,7 @@ static void take_steady(struct checker *c, const struct steady *s)
         give_result(c, w, false);
 }
 
-/* How many checks it was about. */
+/* Processes a packet and returns the number of checks that it covers, at least 1. */
 static int take_packet(struct checker *c, const struct link *link, const struct packet *p)
 {
         if (p->type == PACKET_REPORT)
@@ -395,7 +400,7 @@ static void on_socket(uv_poll_t *poll, int status, int events)
 
                 if (n == -1 && (errno == EAGAIN || errno == EINTR))
                         return;
-                if (n <= 0) { /* it is dying: its exit tells how */
+                if (n <= 0) { /* The process is exiting; on_child_exit() reports why. */
                         uv_poll_stop(poll);
                         return;
                 }
@@ -410,7 +415,7 @@ static void on_socket(uv_poll_t *poll, int status, int events)
                         redact(p.said);
                 checks += take_packet(c, link, &p);
                 if (c->link != link)
-                        return; /* on_result stopped the last check */
+                        return; /* `on_result` has stopped the last check. */
         }
 }
 
@@ -471,7 +476,7 @@ void checker_free(struct checker *c)
         free(c);
 }
 
-/* FNV-1a, 64 bits, of what is looked at. */
+/* Computes the 64-bit FNV-1a hash of the definition without its timing settings. */
 uint64_t wanted_identity(const struct wanted *w)
 {
         uint64_t hash = 14695981039346656037U;
@@ -528,11 +533,12 @@ static int wanted_new(uint32_t id, const struct config_check *check, struct want
         return 0;
 }
 
-/* Takes the place of the check of the same number, and of what that one knows, as far as it still holds. */
+/* Replaces the check that has the same ID, and keeps that check's state if only the timing differs. */
 static int wanted_replace(struct checker *c, struct wanted *w, span interval)
 {
         struct wanted *old = table_take(&c->wanted, w->id);
-        struct wanted *stopping = table_take(&c->stopping, w->id); /* START replaces what is there */
+        /* START replaces the check, so no STOP is needed. */
+        struct wanted *stopping = table_take(&c->stopping, w->id);
 
         w->there = stopping != NULL || (old != NULL && old->there);
         w->count = old != NULL ? old->count : 0;
@@ -553,7 +559,8 @@ static int wanted_replace(struct checker *c, struct wanted *w, span interval)
         return table_put(&c->wanted, w->id, w);
 }
 
-/* Reports of what the process had before are no longer about this. */
+/* Schedules a START packet with a new generation, so that reports about the previous definition are
+ * ignored. */
 static void tell_again(struct checker *c, struct wanted *w)
 {
         w->told = false;
@@ -590,8 +597,9 @@ static void stop_in(struct checker *c, uint32_t id)
 
         if (w == NULL)
                 return;
-        saved_due(c); /* who looks at it next, elsewhere perhaps, knows better from now on */
-        /* Never started there, or no room to remember: the process's reports of it are dropped anyway. */
+        saved_due(c); /* Drop the saved state, which is outdated once the check runs elsewhere. */
+        /* Send no STOP if the process never had the check, or if the table is full. Reports about a stopped
+         * check are ignored anyway. */
         if (c->child == NULL || !w->there || table_put(&c->stopping, id, w) != 0)
                 wanted_free(w);
         checker_settle(c);
@@ -607,7 +615,7 @@ int checker_start(struct checker *c, uint32_t id, const struct config_check *che
                         return r;
                 c->as_users->owner = c;
         }
-        stop_in(as_user ? c : c->as_users, id); /* a reload has added or removed the setting */
+        stop_in(as_user ? c : c->as_users, id); /* A reload may have added or removed the `user` setting. */
         return start_in(as_user ? c->as_users : c, id, check);
 }
 

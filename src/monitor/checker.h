@@ -1,9 +1,12 @@
-/* checker.h - the core's side of the checker: which checks shall run, and what they say.
+/* haven-core's interface to the health checks: it starts and stops checks and receives their results.
  *
- * The checker process (haven-checker) is started with the first check and ended after the last. When it dies,
- * or is silent for 20 s, every check becomes unknown, never down, and it is started again, later each time.
- * The core never waits for it: what it shall run and what it has been told are two sets, and the difference
- * is sent when the socket takes it. Command checks with a `user` setting run in a second process of the same kind. */
+ * The checks run in a separate process, haven-checker, which is started with the first check and stopped
+ * after the last. If that process exits or sends nothing for 20 s, every check becomes unknown (never down),
+ * and the process is restarted with an increasing delay. Command checks with a `user` setting run in a second
+ * haven-checker process.
+ *
+ * haven-core never waits for the process. This module tracks which checks should run and which ones the
+ * process already knows, and sends the difference when the socket is writable. */
 #pragma once
 
 #include "base/instant.h"
@@ -19,65 +22,79 @@ struct checker;
 
 struct check_result {
         enum verdict_state state;
-        bool changed;  /* the state is another than in the last result */
-        bool blind;    /* it is unknown, and not for want of time: nobody could look, `fall` times in a row,
-                          or the checker does not stay alive. People should know */
-        instant since; /* when it came into that state */
-        instant at;    /* when it was looked at last; INSTANT_LONG_AGO: never by this checker */
-        enum reason reason; /* how the newest look ended */
-        int detail;         /* as the reason says (reason.h) */
-        span took;          /* how long that look lasted */
-        instant told;       /* when it was told so, by a trap; zero: it was not */
-        int failures;       /* in a row, seen by this process */
-        const char *said;   /* what was seen there beyond the reason; NULL: nothing. Valid during the call */
-        const char *text; /* for people: "http://10.0.0.111/: unexpected status 503, expected 200-399"; valid
-                               during the call */
+        bool changed; /* The state differs from that of the previous result. */
+        /* The state is unknown because of a fault that should be reported: `fall` probes in a row could not
+         * be performed, or haven-checker keeps exiting. */
+        bool blind;
+        instant since;      /* When the check entered this state. */
+        instant at;         /* Time of the last probe, or INSTANT_LONG_AGO if none has been reported. */
+        enum reason reason; /* Outcome of the latest probe. */
+        int detail;         /* Its meaning depends on `reason` (reason.h). */
+        span took;          /* Duration of the latest probe. */
+        instant told;       /* When a trap check last received a message, or zero. */
+        int failures;       /* Consecutive failures that haven-checker has counted. */
+        const char *said;   /* Further details from the probe, or NULL. Valid only during the call. */
+        /* A message for the operator, such as "http://10.0.0.111/: unexpected status 503, expected 200-399".
+         * Valid only during the call. */
+        const char *text;
 };
 
-/* Called from the loop on every change of state or reason, on the first look after a start, and now and then
- * to say that nothing changed; from within checker_start() only when the process cannot be started. May start
- * and stop checks, but not free the checker. */
+/* Called from the event loop whenever the state or the reason changes, after the first probe, and
+ * periodically if nothing changes. It is called from within checker_start() only if the process cannot be
+ * started. The callback may start and stop checks, but must not free the checker. */
 typedef void check_result_fn(void *user, uint32_t id, const struct check_result *result);
 
-/* `program` is the absolute path of haven-checker. 0 or a negative errno. */
+/* Creates a checker without starting the process. `program` is the absolute path of haven-checker. Returns 0
+ * or a negative errno. */
 int checker_new(uv_loop_t *loop, const char *program, check_result_fn *on_result, void *user,
                 struct checker **ret_checker);
-/* Ends the process. The loop must run once more for its handles to close. */
+/* Kills the process and frees the checker. The event loop must run once more to close the handles. */
 void checker_free(struct checker *c);
 
-/* Runs the check under a number of the caller's, below UINT32_MAX. The same number again is a reload: an
- * equal definition goes on untouched; another rhythm keeps the verdict; another target starts as unknown. The
- * definition is copied. 0; -EINVAL and -E2BIG as check_encode(); -ENOMEM; -ENOSPC at TABLE_MAX. A process
- * that cannot be started is no error here but a result: unknown, REASON_NO_CHECKER. Costs some microseconds,
- * however many there are. */
+/* Starts a check under `id`, which the caller chooses and which must be below UINT32_MAX. The definition is
+ * copied.
+ *
+ * Reusing an `id` reloads the check. An identical definition continues undisturbed. If only the timing
+ * differs, the check keeps its state. If anything else differs, the check restarts as unknown.
+ *
+ * Returns 0, -EINVAL or -E2BIG as check_encode() does, -ENOMEM, or -ENOSPC if there are TABLE_MAX checks. A
+ * failure to start the process is not returned here, but is reported as an unknown result with
+ * REASON_NO_CHECKER. The call takes a few microseconds, regardless of the number of checks. */
 int checker_start(struct checker *c, uint32_t id, const struct config_check *check);
-/* What it was told (trap) where it ran before: as check_result said it. Nothing newer is forgotten for it.
- * The next process is told the same by itself. */
+/* Restores the last message that a trap check received where it ran before. The arguments are the fields of
+ * an earlier struct check_result. Call this directly after checker_start(). A newer message is not
+ * overwritten. A restarted haven-checker receives the message again automatically. */
 void checker_remember(struct checker *c, uint32_t id, instant told, int detail, const char *said);
-/* So many failures in a row are each a result, for who counts them; 0 unless set. */
+/* Requests a separate result for each of the first `failures` consecutive failures, for callers that count
+ * them. The default is 0. */
 void checker_count(struct checker *c, uint32_t id, int failures);
-/* No result of it comes any more. An unknown number is ignored. */
+/* Stops a check. No further result is reported for it. An unknown `id` is ignored. */
 void checker_stop(struct checker *c, uint32_t id);
 
-/* What is known of a check now, with its text in `text`. False if it does not run. */
+/* Gets the current result of a check. Its `text` member points into `text`. Returns false if the check is not
+ * running. */
 bool checker_result(const struct checker *c, uint32_t id, struct check_result *ret_result,
                     char text[static REASON_TEXT]);
 
-/* Writes the verdicts for the next core of this boot, and says from then on, every few seconds, that they
- * still hold. 0 or a negative errno. */
+/* Saves the check states to `path` for the next haven-core process of this boot. From then on, the file's
+ * timestamp is renewed every few seconds to show that the states are still current. Returns 0 or a negative
+ * errno. */
 int checker_save(struct checker *c, const char *path);
-/* Does so by itself from now on, a moment after each change; `path` lies in the run directory, on tmpfs,
- * where that is cheap. */
+/* Saves the check states automatically from now on, shortly after each change. `path` should be in the run
+ * directory, which is on tmpfs, so that writes are cheap. */
 void checker_keep(struct checker *c, const char *path);
-/* Reads them back, before checker_start(): a check whose number and target are the same goes on from its
- * saved verdict, which checker_result() shows at once, if that is started within 15 s, or its interval, from
- * when the verdict last held; later nobody can say what has happened meanwhile, and it begins as unknown.
- * What another boot has saved is not used. 0; -ENOENT; -ESTALE of another boot; -EBADMSG not a saved state,
- * nothing is used then. */
+/* Loads the saved check states. Call this before checker_start().
+ *
+ * A check with the same ID and target resumes from its saved state, which checker_result() returns at once.
+ * This requires that the check is started within 15 s (or its interval, if longer) after the state was last
+ * current. Otherwise the state may be outdated, and the check begins as unknown.
+ *
+ * Returns 0, -ENOENT, -ESTALE if the file is from another boot, or -EBADMSG if it is invalid. On error, no
+ * saved state is used. */
 int checker_load(struct checker *c, const char *path);
-/* Somebody has looked since, and says whether it fails: a saved verdict that says otherwise is not used.
- * Before checker_start(). */
+/* Discards the saved state of a check if it contradicts `fails`, which is a more recent result from
+ * elsewhere. Call this before checker_start(). */
 void checker_doubt(struct checker *c, uint32_t id, bool fails);
 
-/* Of the checker process; 0 when none runs. */
+/* Returns the process ID of haven-checker, or 0 if it is not running. */
 int checker_pid(const struct checker *c);

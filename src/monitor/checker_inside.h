@@ -1,32 +1,32 @@
-/* checker_inside.h - what checker.c and checker_saved.c share, and no one else. */
+/* Internal data structures of haven-core's checker interface, shared by checker.c and checker_saved.c. */
 #pragma once
 
 #include "child/child.h"
 #include "monitor/checker.h"
 #include "monitor/table.h"
 
-#define CHECKER_TICK_MS 5000 /* the checker beats as often */
+#define CHECKER_TICK_MS 5000 /* Interval of haven-checker's keepalive messages. */
 
-/* A check as the core wants it. */
+/* A check that haven-core has started. */
 struct wanted {
         uint32_t id;
         uint32_t generation;
-        uint8_t *check; /* by check_encode(): its rhythm, then what it looks at */
+        uint8_t *check; /* From check_encode(): the timing settings (`rhythm_size` bytes), then the rest. */
         size_t check_size;
         size_t rhythm_size;
         char *target;
         span timeout;
         int fall;
         struct verdict verdict;
-        struct outcome outcome; /* `said` is its own */
+        struct outcome outcome; /* Owns its `said` string. */
         instant at;
-        struct outcome *past; /* what it was told last (trap), `said` being its own; NULL: nothing */
-        int count;            /* so many failures in a row are reported one by one */
-        bool told;            /* the process has this generation */
-        bool there;           /* the process has this or an earlier one */
+        struct outcome *past; /* The last trap message, or NULL. Owns its `said` string. */
+        int count;            /* Number of consecutive failures that are reported individually. */
+        bool told;            /* The process has this generation of the check. */
+        bool there;           /* The process has this or an earlier generation. */
 };
 
-/* A verdict of a former core, until its check is started. */
+/* A state that a previous haven-core process saved. It is kept until its check is started. */
 struct saved {
         struct verdict verdict;
         uint64_t identity;
@@ -38,38 +38,38 @@ struct checker {
         check_result_fn *on_result;
         void *user;
         struct table wanted;
-        struct table stopping; /* of struct wanted: stopped here, the process does not know yet */
+        struct table stopping; /* Stopped checks (struct wanted) whose STOP has not been sent. */
         struct table saved;
-        instant saved_at; /* when these were last known to be so */
+        instant saved_at; /* When the saved states were last known to be current. */
         uint32_t generations;
-        uint32_t untold; /* START is owed from this number on; UINT32_MAX: to none */
+        uint32_t untold; /* Lowest ID that may still need a START, or UINT32_MAX for none. */
 
         /* Checks with a `user` setting belong to a second checker, which has its own process. */
-        struct checker *as_users; /* NULL: not needed so far */
-        struct checker *owner; /* in that second checker: the first one, which saves the verdicts of both */
+        struct checker *as_users; /* NULL until it is first needed. */
+        struct checker *owner; /* Set in the second checker: the first one, which saves the states of both. */
 
-        /* the process; NULL: none */
+        /* The haven-checker process. `child` is NULL if none is running. */
         struct child *child;
         struct link *link;
         instant born;
         int silent_ticks;
-        uint64_t tick_ms; /* CHECKER_TICK_MS; tests have less patience */
+        uint64_t tick_ms; /* CHECKER_TICK_MS, except in tests. */
 
-        uv_timer_t *timer; /* watches the process while one runs, else waits to start it */
-        span retry_after;  /* grows with each death */
+        uv_timer_t *timer; /* Detects a hung process, or delays its restart. */
+        span retry_after;  /* Restart delay, which doubles after each failure. */
 
-        char keep_path[512];    /* empty: not kept */
-        uv_timer_t *keep_timer; /* runs while something is not saved */
-        char saved_path[512];   /* where verdicts are saved; empty: nowhere */
-        bool saved_others;      /* there are others than those of now */
+        char keep_path[512];    /* Path from checker_keep(), or empty. */
+        uv_timer_t *keep_timer; /* Runs while there are unsaved changes. */
+        char saved_path[512];   /* The file that holds the saved states, or empty. */
+        bool saved_others;      /* The file differs from the current states. */
 };
 
-/* What two definitions must share for the verdict of one to say something about the other, as a number. */
+/* Returns a hash of the settings that must be equal for a saved state to apply to a check. */
 uint64_t wanted_identity(const struct wanted *w);
 void saved_free(struct checker *c);
-/* Something has changed: it is to be saved soon. */
+/* Schedules a save because a state has changed. */
 void saved_due(struct checker *c);
-/* Says of what is saved that it is still so. */
+/* Renews the timestamp of the saved states, or rewrites the file if it is outdated. */
 void saved_renew(struct checker *c);
-/* What a new check begins with: the verdict of a former core if it is not too old, else unknown. */
+/* Returns the initial state of a new check: the saved state if it is recent enough, and otherwise unknown. */
 struct verdict saved_take(struct checker *c, const struct wanted *w, span interval);

@@ -1,8 +1,10 @@
-/* checker_saved.c - the verdicts in a file, from one core to the next of the same boot.
+/* Saves the states of the health checks in a file, so that a restarted haven-core can resume them within the
+ * same boot.
  *
- * Big-endian: SAVED_MAGIC, the boot's id, when they were last known to be so, how many, and of each check its
- * number, identity and verdict. The time is renewed in its place for as long as the core lives: a verdict
- * stands unchanged for weeks, and is as old as the core that has left it. */
+ * The format is big-endian: SAVED_MAGIC, the boot ID, the time at which the states were last current, the
+ * number of checks, and then the ID, identity hash and state of each check. haven-core keeps updating the
+ * time in place while it runs. A state can stay unchanged for weeks, so its age must be measured from the
+ * moment when haven-core stopped. */
 #include "monitor/checker_inside.h"
 
 #include "base/bytes.h"
@@ -17,23 +19,23 @@
 #include <unistd.h>
 
 #define SAVED_MAGIC  0x68766b33 /* "hvk3" */
-#define TIMELESS     0x68766b32 /* "hvk2", of older releases: the same without the time */
+#define TIMELESS     0x68766b32 /* "hvk2", written by older releases, has no time field. */
 #define BOOT_ID_SIZE 36
 #define TIME_AT      (4 + BOOT_ID_SIZE)
 #define HEAD_SIZE    (TIME_AT + 8 + 4)
 #define ENTRY_SIZE   (4 + 8 + 19)
-#define KEEP_MS      100 /* from a change to its being saved: a storm of them is one write */
+#define KEEP_MS      100 /* Delay before saving, so that a burst of changes becomes one write. */
 
-/* From one core to the next: a restart by the supervisor, by hand, or with an upgrade. What is looked at less
- * often is also known for as long as its interval. */
+/* How long saved states remain valid. This covers a restart of haven-core by the supervisor, by an operator
+ * or for an upgrade. A check with a longer interval remains valid for that interval. */
 static const span good_for = {15 * 1000 * 1000};
 
-/* Instants count from the boot: of another one they mean nothing. */
+/* The boot ID is needed because an `instant` counts from boot, and is meaningless in another boot. */
 static int read_boot_id(char id[static BOOT_ID_SIZE + 1])
 {
         ssize_t n = file_read("/proc/sys/kernel/random/boot_id", id, BOOT_ID_SIZE + 1);
 
-        return n < 0 ? (int)n : n < BOOT_ID_SIZE ? -EIO : 0; /* a newline follows */
+        return n < 0 ? (int)n : n < BOOT_ID_SIZE ? -EIO : 0; /* The ID is followed by a newline. */
 }
 
 static struct checker *keeper_of(struct checker *c)
@@ -101,7 +103,8 @@ void saved_renew(struct checker *c)
                 return;
         writer_init(&to, bytes, sizeof(bytes));
         put_u64(&to, (uint64_t)instant_now().us);
-        (void)!pwrite(fd, bytes, sizeof(bytes), TIME_AT); /* else the next core begins with unknown checks */
+        /* On failure, the next haven-core starts with unknown states. */
+        (void)!pwrite(fd, bytes, sizeof(bytes), TIME_AT);
         close(fd);
 }
 
@@ -109,7 +112,7 @@ static void on_keep(uv_timer_t *timer)
 {
         struct checker *c = timer->data;
 
-        (void)checker_save(c, c->keep_path); /* without it the next core's checks are unknown at first */
+        (void)checker_save(c, c->keep_path); /* On failure, the next haven-core starts with unknown states. */
 }
 
 void checker_keep(struct checker *c, const char *path)
@@ -220,6 +223,6 @@ int checker_load(struct checker *c, const char *path)
                 saved_free(c);
         else
                 text_copy(c->saved_path, sizeof(c->saved_path), path);
-        c->saved_others = true; /* not all of them may run here again */
+        c->saved_others = true; /* Some of the saved checks may not be started again. */
         return r;
 }

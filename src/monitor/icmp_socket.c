@@ -1,3 +1,4 @@
+/* Opens the ICMP sockets that are used for pings, and computes the ICMP checksum. */
 #include "monitor/icmp_socket.h"
 
 #include <errno.h>
@@ -6,10 +7,10 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#define BUFFER_SIZE                                                                                          \
-        (8 * 1024 * 1024) /* replies to a hundred milliseconds of 50 000 requests a second, and more */
+/* Holds more than 100 ms of replies at 50,000 requests per second. */
+#define BUFFER_SIZE (8 * 1024 * 1024)
 
-/* A raw socket shall hear echo replies alone. */
+/* Filters a raw socket so that it receives only echo replies. */
 static void hear_replies_only(int fd, int family)
 {
         struct icmp_filter v4 = {.data = ~(1U << ICMP_ECHOREPLY)};
@@ -35,7 +36,7 @@ int icmp_socket_open(int family)
                 fd = socket(family, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, protocol);
         if (fd == -1)
                 return -errno;
-        /* what the kernel gives is what there is */
+        /* Enlarge the buffers as far as the kernel permits. Smaller buffers are not an error. */
         if (setsockopt(fd, SOL_SOCKET, SO_RCVBUFFORCE, &size, sizeof(size)) == -1)
                 (void)setsockopt(fd, SOL_SOCKET, SO_RCVBUF, &size, sizeof(size));
         if (setsockopt(fd, SOL_SOCKET, SO_SNDBUFFORCE, &size, sizeof(size)) == -1)

@@ -1,15 +1,17 @@
-/* icmp_socket.h - a socket that sends ICMP echo requests (RFC 792, RFC 4443) and hears the replies: raw where
- * that is allowed, which root's CAP_NET_RAW is needed for, else what net.ipv4.ping_group_range may allow. */
+/* Sockets for ICMP echo requests and replies (RFC 792, RFC 4443). A raw socket is used if the process has
+ * CAP_NET_RAW. Otherwise a datagram socket is used, which net.ipv4.ping_group_range must permit. */
 #pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
-/* A descriptor, or a negative errno. It may be used after the right to open it is gone. */
+/* Returns a non-blocking socket, or a negative errno. The socket remains usable after privileges are
+ * dropped. */
 int icmp_socket_open(int family);
-/* Whether IPv4 packets come with their IP header, and echo ids are ours to choose. */
+/* Returns true for a raw socket. A raw socket receives IPv4 packets with their IP header, and the caller
+ * chooses the echo ID. */
 bool icmp_socket_is_raw(int fd);
-/* Of an IPv4 message (RFC 1071) whose own checksum is still 0; in any byte order (its section 2 (B)), and
- * zeros that follow change nothing. `n` is even. */
+/* Returns the checksum (RFC 1071) of an ICMPv4 message whose checksum field is 0. The result is correct in
+ * either byte order (RFC 1071, section 2 (B)), and trailing zeros do not affect it. `n` must be even. */
 uint16_t icmp_checksum(const void *message, size_t n);

@@ -1,3 +1,4 @@
+/* Encodes and decodes the packets that haven-core and haven-checker exchange. */
 #include "monitor/packet.h"
 
 #include "base/bytes.h"
@@ -69,7 +70,7 @@ static void put_steady(struct writer *w, const struct packet *p)
         }
 }
 
-/* As many as there are, to the end of the packet. */
+/* Reads entries until the end of the packet. */
 static void get_steady(struct reader *r, struct packet *p)
 {
         while (!r->failed && reader_left(r) > 0 && p->steady_count < STEADY_MAX) {

@@ -1,3 +1,5 @@
+/* Sends the ICMP echo requests of the ping arbiter and matches the replies. Runs in haven-core's event
+ * loop. */
 #include "monitor/ping.h"
 
 #include "base/poll.h"
@@ -13,8 +15,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define TRIES             3  /* one lost packet must not cost a vote */
-#define PACKETS_IN_A_TURN 64 /* a raw socket hears the replies to every ping of the machine */
+#define TRIES             3  /* One lost packet must not cost a vote. */
+#define PACKETS_IN_A_TURN 64 /* Limited, because a raw socket gets all of the machine's echo replies. */
 #define COOKIE_SIZE       16
 #define PACKET_SIZE       128
 
@@ -30,7 +32,7 @@ struct echo {
 _Static_assert(sizeof(struct echo) == 8 + COOKIE_SIZE, "as it is on the wire");
 
 struct ask {
-        struct pinger *pinger; /* NULL: over, closing */
+        struct pinger *pinger; /* NULL once the query has ended and is being closed. */
         struct ask *next;
         struct ip target[PING_TARGETS_MAX];
         size_t count;
@@ -39,19 +41,19 @@ struct ask {
         uint16_t id;
         uint8_t cookie[COOKIE_SIZE];
         int tries;
-        instant sent_at[TRIES]; /* by sequence */
+        instant sent_at[TRIES]; /* Indexed by sequence number. */
         span between;
         instant end;
         uv_timer_t timer;
 };
 
-/* One for each family, open while questions of it are. */
+/* The socket of one address family. It is open while a pending query uses that family. */
 struct door {
         uv_poll_t poll;
         struct pinger *pinger;
         int fd;
         int family;
-        bool raw; /* IPv4 packets come with their IP header */
+        bool raw; /* IPv4 packets arrive with their IP header. */
 };
 
 struct pinger {
@@ -141,7 +143,7 @@ static void ask_send(struct ask *ask)
                 memcpy(echo.cookie, ask->cookie, COOKIE_SIZE);
                 if (ip->family == AF_INET)
                         echo.checksum = icmp_checksum(&echo, sizeof(echo));
-                /* A target without a route is a silent one: it may have one at the next try. */
+                /* Treat a target without a route as not replying. It may have a route at the next attempt. */
                 (void)sendto(door->fd, &echo, sizeof(echo), MSG_DONTWAIT | MSG_NOSIGNAL,
                              (struct sockaddr *)&to, size);
         }
@@ -165,12 +167,12 @@ static void on_ask_timer(uv_timer_t *timer)
         uv_timer_start(timer, on_ask_timer, (uint64_t)span_to_ms(left), 0);
 }
 
-/* Which of its targets answered the question; -1 if this is no answer to it. */
+/* Returns the index of the target that sent the reply, or -1 if the reply does not belong to this query. */
 static int ask_match(const struct ask *ask, const struct echo *echo, const struct ip *from, bool raw)
 {
         if (memcmp(echo->cookie, ask->cookie, COOKIE_SIZE) != 0 || ntohs(echo->sequence) >= ask->tries)
                 return -1;
-        if (raw && echo->id != ask->id) /* a ping socket sends its own id */
+        if (raw && echo->id != ask->id) /* With a datagram socket, the kernel chooses the ID. */
                 return -1;
         for (size_t i = 0; i < ask->count; i++)
                 if (ip_equal(&ask->target[i], from))
@@ -193,14 +195,15 @@ static void take_echo(struct pinger *p, const struct echo *echo, const struct ip
         }
 }
 
-/* The echo reply in a packet; false if it is none. */
+/* Extracts the echo reply from a packet. Returns false if the packet is not one. */
 static bool find_echo(const struct door *door, const uint8_t *bytes, size_t n, struct echo *ret_echo)
 {
         size_t skip = 0;
         uint8_t wanted = door->family == AF_INET6 ? ICMP6_ECHO_REPLY : ICMP_ECHOREPLY;
 
         if (door->raw && door->family == AF_INET)
-                skip = n > 0 ? (size_t)(bytes[0] & 0x0f) * 4 : 0; /* RFC 791: header length in words */
+                /* IPv4 header length in 32-bit words (RFC 791). */
+                skip = n > 0 ? (size_t)(bytes[0] & 0x0f) * 4 : 0;
         if (n < skip + sizeof(*ret_echo))
                 return false;
         memcpy(ret_echo, bytes + skip, sizeof(*ret_echo));
@@ -209,7 +212,7 @@ static bool find_echo(const struct door *door, const uint8_t *bytes, size_t n, s
 
 static void on_readable(uv_poll_t *poll, int status, int events)
 {
-        struct door *door = poll->data; /* stays until the loop's next turn, even when closed */
+        struct door *door = poll->data; /* Stays valid during this call, even if it is closed. */
         struct pinger *p = door->pinger;
         uint8_t bytes[PACKET_SIZE];
         struct sockaddr_storage from;
@@ -225,7 +228,7 @@ static void on_readable(uv_poll_t *poll, int status, int events)
                 if (n == -1) {
                         if (errno == EAGAIN)
                                 return;
-                        continue; /* a pending ICMP error, now read off */
+                        continue; /* A pending ICMP error, which the call has cleared. */
                 }
                 ip_from_sockaddr((struct sockaddr *)&from, &ip);
                 if (find_echo(door, bytes, (size_t)n, &echo))
@@ -265,7 +268,8 @@ static int door_open(struct pinger *p, int family)
         return 0;
 }
 
-/* One usable address family is enough: the targets of the other one count as silent. */
+/* Opens the sockets. One usable address family is enough; the targets in the other family count as not
+ * replying. */
 static int open_doors(struct pinger *p, const struct ip *targets, size_t n)
 {
         bool any = false;
@@ -291,8 +295,8 @@ int pinger_ask(struct pinger *p, const struct ip *targets, size_t n, span timeou
         ask = calloc(1, sizeof(*ask));
         if (ask == NULL)
                 return -ENOMEM;
-        /* Never blocks once the machine is up; before that an answer could be forged, so none is asked for.
-         */
+        /* This fails only early in boot, before the kernel has enough entropy. A reply could then be forged,
+         * so no request is sent. */
         if (getrandom(ask->cookie, COOKIE_SIZE, GRND_NONBLOCK) != COOKIE_SIZE ||
             getrandom(&ask->id, sizeof(ask->id), GRND_NONBLOCK) != sizeof(ask->id)) {
                 free(ask);

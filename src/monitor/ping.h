@@ -1,9 +1,10 @@
-/* ping.h - asks whether one of a few addresses answers an ICMP echo (RFC 792, RFC 4443): the weak arbiter.
+/* Tests whether any of a few addresses answers an ICMP echo request (RFC 792, RFC 4443). haven-core uses this
+ * for the weak arbiter `arbiter ping`.
  *
- * All targets are asked at once, three times within the timeout; the first true answer ends it. An answer
- * counts when it comes from the target and carries this question's random cookie, so neither a late answer to
- * an earlier question nor one meant for another program is taken. Sockets exist only while a question is
- * open. */
+ * All targets are pinged at once, three times within the timeout, and the first valid reply ends the query. A
+ * reply is valid if it comes from a target and carries the query's random cookie. Late replies to an earlier
+ * query and replies to other programs are therefore ignored. Sockets are open only while a query is
+ * pending. */
 #pragma once
 
 #include "base/instant.h"
@@ -14,26 +15,28 @@
 #include <uv.h>
 
 #define PING_TARGETS_MAX 8
-#define PING_ASKS_MAX    16 /* questions open at one time */
+#define PING_ASKS_MAX    16 /* Maximum number of pending queries. */
 
 struct pinger;
 
 struct ping_answer {
-        bool any;        /* someone answered */
-        int which;       /* index into the targets; -1: none */
-        span rtt;        /* of that answer */
-        instant sent_at; /* when the echo that was answered left: the target was reachable after that */
+        bool any;        /* A target has replied. */
+        int which;       /* Index of that target, or -1. */
+        span rtt;        /* Round-trip time of the reply. */
+        instant sent_at; /* When the answered request was sent. The target was reachable after this time. */
 };
 
 typedef void ping_fn(void *user, const struct ping_answer *answer);
 
-/* 0 or -ENOMEM. */
+/* Returns 0 or -ENOMEM. */
 int pinger_new(uv_loop_t *loop, struct pinger **ret_pinger);
-/* Open questions are dropped without a call. The loop must run once more. */
+/* Cancels the pending queries without calling their callbacks. The event loop must run once more. */
 void pinger_free(struct pinger *p);
 
-/* Calls back exactly once, from the loop (and the pinger must not be freed there): on the first answer, or
- * with `any` false at the timeout. 0; -EINVAL for no or too many targets; -EBUSY at PING_ASKS_MAX; -EPERM and
- * the like if no ICMP socket may be had: then there is no call. */
+/* Starts a query. `on_answer` is called exactly once from the event loop: at the first reply, or with `any`
+ * false at the timeout. The callback must not free the pinger.
+ *
+ * Returns 0, -EINVAL for no or too many targets, -EBUSY if PING_ASKS_MAX queries are pending, or another
+ * negative errno such as -EPERM if no ICMP socket can be opened. On error, `on_answer` is not called. */
 int pinger_ask(struct pinger *p, const struct ip *targets, size_t n, span timeout, ping_fn *on_answer,
                void *user);

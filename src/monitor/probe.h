@@ -1,11 +1,12 @@
-/* probe.h - one look at one service, inside the checker process; the door that every kind of check has.
+/* The interface that every check type implements in haven-checker. A probe is one execution of a check.
  *
- * A probe is begun, and ends by calling back once, from the loop, never from within its begin; or it is
- * cut, and says how far it had come. It has no time limit of its own: the runner cuts it at the timeout. An
- * idle check owns nothing but its definition: what a look needs lives as long as the look.
+ * A probe is started with `begin`. It ends by calling its callback once from the event loop, never from
+ * within `begin`. Alternatively it is aborted with `cut`, and reports how far it got. A probe has no timer of
+ * its own, because the runner aborts it at the timeout. An idle check needs no memory besides its definition;
+ * everything else is allocated per probe.
  *
- * Kinds that bring a library with them live in a shared object, loaded with the first check that needs it
- * (kinds.c), so that who does not use them does not carry them. */
+ * Check types that need an external library are in shared objects. An object is loaded with the first check
+ * that needs it (runner/kinds.c), so that other nodes do not load the library. */
 #pragma once
 
 #include "config/check.h"
@@ -14,69 +15,77 @@
 
 #include <uv.h>
 
-/* What a probe may use. */
+/* The resources of haven-checker that probes can use. */
 struct probe_house {
         uv_loop_t *loop;
-        struct poller *poller; /* of that loop, for sockets that live for one look */
-        int icmp4, icmp6;      /* sockets opened while that was allowed, or a negative errno */
-        int commands;          /* socket of who runs them (command_host.h), or a negative errno */
-        const char *directory; /* of this program, its objects, and haven-look */
-        bool as_users;         /* CHECKER_AS_USERS (packet.h) */
+        struct poller *poller; /* Polls short-lived sockets on `loop`. */
+        int icmp4, icmp6;      /* Sockets opened before privileges were dropped, or a negative errno. */
+        int commands;          /* Socket to haven-commands (command_host.h), or a negative errno. */
+        const char *directory; /* Contains haven-checker, its shared objects and haven-look. */
+        bool as_users;         /* The process was started with CHECKER_AS_USERS (packet.h). */
 };
 
-/* How a look ended. */
+/* The result of a probe. */
 struct ending {
         enum reason reason;
-        int detail;           /* meaning depends on the reason; 0 if none */
-        char said[SAID_TEXT]; /* more about it, for people; empty: nothing. By ending_say() */
-        instant told;         /* trap: when it was told so, with the status in `detail`; zero: never */
-        bool elsewhere;       /* it did not: the kind's other door has to look, now and henceforth */
+        int detail;           /* Its meaning depends on `reason`; 0 if unused. */
+        char said[SAID_TEXT]; /* Details for the operator, or empty. Set with ending_say(). */
+        instant told;         /* When the last trap arrived (its status is in `detail`), or zero. */
+        /* No result: the type's other implementation must take over this probe and all later ones. */
+        bool elsewhere;
 };
 
-/* The bytes may come from outside: they are cleaned (text_clean()), and cut where they are too long. */
+/* Formats the details of a result. The arguments may be untrusted, because the text is sanitized with
+ * text_clean() and truncated. */
 void ending_say(struct ending *e, const char *format, ...) __attribute__((format(printf, 2, 3)));
 
 typedef void probe_done_fn(void *user, const struct ending *ending);
 
-struct probe; /* of the kind's own */
+struct probe; /* Defined separately by each check type. */
 
 struct probe_kind {
-        /* Whether it can do this one; if not, the kind's other door does. NULL: it can do all. */
+        /* Returns true if this implementation supports the check. Otherwise the type's other implementation
+         * is used. If NULL, all checks are supported. */
         bool (*suits)(const struct config_check *check);
-        /* What all checks of the kind share, made with the first of them. Both may be NULL: nothing. */
+        /* Creates the state that all checks of the type share, when the first one runs. `open` and `close`
+         * may be NULL. */
         int (*open)(const struct probe_house *house, void **ret_shared);
-        void (*close)(void *shared); /* after the last probe is gone */
+        void (*close)(void *shared); /* Called after the last probe has ended. */
 
-        /* `check` outlives the probe. With the call of `on_done` the probe is gone. 0; a negative errno: this
-         * node could not even try, and no call follows. */
+        /* Starts a probe. `check` outlives the probe, and the probe is invalid once `on_done` is called.
+         * Returns 0, or a negative errno if the probe could not be started; `on_done` is then not called. */
         int (*begin)(void *shared, const struct probe_house *house, const struct config_check *check,
                      probe_done_fn *on_done, void *user, struct probe **ret_probe);
-        /* Ends it without a call, and says into `ret_ending` (all zero before) for what it was not done yet:
-         * at its timeout, or because nobody wants to know any more. */
+        /* Aborts and frees the probe without calling `on_done`, at its timeout or because the check is
+         * stopped. Stores in `ret_ending`, which the caller has zeroed, what the probe was still waiting
+         * for. */
         void (*cut)(struct probe *probe, struct ending *ret_ending);
-        /* Whether it has no connection so far, so that another address of the name may be tried instead.
-         * NULL: it has none to wait for. */
+        /* Returns true if the probe is still connecting, so that another address of the host can be tried
+         * instead. NULL if the type does not support this. */
         bool (*connects)(const struct probe *probe);
-        /* What it was told before this process began, as an ending said it then. NULL: the kind asks by
-         * itself. */
+        /* Restores the last message that the check received before this process started. `past` is the result
+         * of an earlier probe. NULL for types that are not passive. */
         void (*remember)(void *shared, const struct config_check *check, const struct ending *past);
-        /* No probe of this check comes any more: what the kind kept of earlier ones can go. NULL: nothing. */
+        /* Frees whatever the type has kept from earlier probes of a check that is being removed. May be
+         * NULL. */
         void (*forget)(void *shared, const struct config_check *check);
 };
 
-/* A socket that connects, from `source` unless its family is 0: writable once it is decided. Or a negative
- * errno. */
+/* Starts a non-blocking TCP connection, from `source` unless its family is 0. The socket becomes writable
+ * when the attempt has succeeded or failed. Returns the socket or a negative errno. */
 int probe_connect(const struct ip *ip, uint16_t port, const struct ip *source);
 
-/* In haven-checker itself; an object of its own exports its kinds under these names, too. */
+/* The check types that are built into haven-checker. A shared object exports its types under the same naming
+ * scheme. */
 extern const struct probe_kind probe_tcp, probe_icmp, probe_command, probe_local, probe_mirror, probe_redis,
         probe_sip, probe_trap, probe_web;
 #define PROBE_EXPORT __attribute__((visibility("default")))
 
-/* The door for a check, its object loaded from `object_dir` if need be. 0 or a negative errno, and why was
- * logged. */
+/* Finds the implementation for a check, and loads its shared object from `object_dir` if necessary. Returns
+ * 0, or logs the cause and returns a negative errno. */
 int probe_kind_find(const struct config_check *check, const char *object_dir,
                     const struct probe_kind **ret_kind);
-/* The other one of a kind that has two: the one in the object. */
+/* Like probe_kind_find(), but always returns the implementation in the shared object. This is the fallback
+ * for a type that has two. */
 int probe_kind_find_other(const struct config_check *check, const char *object_dir,
                           const struct probe_kind **ret_kind);

@@ -1,3 +1,4 @@
+/* The names and messages of the probe results, for haven-core, haven-checker and its helpers. */
 #include "monitor/reason.h"
 
 #include "base/duration.h"
@@ -8,7 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* How the sentence goes on after "TARGET: WORDS"; ": SAID" is last. */
+/* What follows "TARGET: TEXT" in a message. The probe's own details come last. */
 enum tail {
         TAIL_NONE,
         TAIL_TIMEOUT, /* " within 1s" */
@@ -80,7 +81,7 @@ enum reason reason_from_errno(int error, bool connected)
         case ENONET:
         case EPROTO:
         case ENOPROTOOPT: return REASON_UNREACHABLE;
-        default: return REASON_LOCAL; /* EMFILE, ENOBUFS, EADDRNOTAVAIL, EPERM: our own trouble */
+        default: return REASON_LOCAL; /* Local problems, such as EMFILE, ENOBUFS, EADDRNOTAVAIL or EPERM. */
         }
 }
 

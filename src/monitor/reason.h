@@ -1,7 +1,8 @@
-/* reason.h - how one probe ended, and the words for it.
+/* The possible results of a probe, and their messages.
  *
- * The checker reports a reason, a number and at most a short line of what it saw there, cleaned of all that
- * is not printable: what else an untrusted server sent stays on its side. The words are made here. */
+ * haven-checker reports only a reason, a number and at most one short line of printable text. Nothing else
+ * that an untrusted server has sent reaches haven-core. The message for the operator is built here from these
+ * three items. */
 #pragma once
 
 #include "base/instant.h"
@@ -11,59 +12,63 @@
 #include <stddef.h>
 
 enum reason {
-        REASON_WORKS, /* detail: http: the status; trap: the one that was told */
+        REASON_WORKS, /* `detail` is the status of an HTTP response or of a trap. */
         REASON_REFUSED,
-        REASON_NO_CONNECTION,  /* not connected within the timeout */
-        REASON_NO_ANSWER,      /* connected, but the answer was not complete within the timeout */
-        REASON_SILENT,         /* asked, and nothing came back within the timeout (icmp, dns) */
-        REASON_NO_LOOKUP,      /* the name was not resolved within the timeout */
-        REASON_RESET,          /* connection cut by the other side */
-        REASON_CLOSED,         /* closed before a complete answer */
-        REASON_UNREACHABLE,    /* detail: errno */
-        REASON_BAD_STATUS,     /* detail: the status */
-        REASON_MISMATCH,       /* a proper answer, but not the expected one */
-        REASON_BAD_ANSWER,     /* not the protocol that was asked for, or without end */
-        REASON_NAME_NOT_FOUND, /* the name has no address, or no such record */
-        REASON_TLS,            /* no TLS session */
-        REASON_CERTIFICATE,    /* one, but the certificate is not good */
-        REASON_LIMIT,          /* works, but beyond a limit the user has set */
-        REASON_DENIED,         /* the login was refused */
-        REASON_MISSING,        /* the file or process is not there */
-        REASON_FAILED,         /* a command says so; detail: its exit status */
-        REASON_KILLED,         /* a command was ended by a signal; detail: which */
-        REASON_UNFINISHED,     /* a command did not end within the timeout */
-        REASON_NOT_YET,        /* not looked at so far */
-        REASON_LOCAL,          /* this node could not look; detail: errno */
-        REASON_NO_CHECKER,     /* the checker process is dead or cannot be started */
+        REASON_NO_CONNECTION,  /* Not connected within the timeout. */
+        REASON_NO_ANSWER,      /* Connected, but the response was incomplete at the timeout. */
+        REASON_SILENT,         /* No response to a datagram within the timeout (icmp, dns). */
+        REASON_NO_LOOKUP,      /* The name was not resolved within the timeout. */
+        REASON_RESET,          /* The peer has reset the connection. */
+        REASON_CLOSED,         /* The connection was closed before the response was complete. */
+        REASON_UNREACHABLE,    /* `detail` is an errno. */
+        REASON_BAD_STATUS,     /* `detail` is the status code. */
+        REASON_MISMATCH,       /* A valid response, but not the expected one. */
+        REASON_BAD_ANSWER,     /* A response in the wrong protocol, or an endless one. */
+        REASON_NAME_NOT_FOUND, /* The name has no address, or no record of the requested type. */
+        REASON_TLS,            /* The TLS handshake has failed. */
+        REASON_CERTIFICATE,    /* The server's certificate is invalid. */
+        REASON_LIMIT,          /* The service works, but violates a configured threshold. */
+        REASON_DENIED,         /* The login was refused. */
+        REASON_MISSING,        /* The file or process does not exist. */
+        REASON_FAILED,         /* A command has failed; `detail` is its exit status. */
+        REASON_KILLED,         /* A command was killed; `detail` is the signal. */
+        REASON_UNFINISHED,     /* A command did not finish within the timeout. */
+        REASON_NOT_YET,        /* There is no result yet. */
+        REASON_LOCAL,          /* This node could not perform the probe; `detail` is an errno. */
+        REASON_NO_CHECKER,     /* haven-checker has exited or cannot be started. */
 };
 #define REASONS (REASON_NO_CHECKER + 1)
 
-#define SAID_TEXT    256     /* of what was seen, with the end */
-#define FAILURES_MAX 1000000 /* in a row; more are not counted */
+#define SAID_TEXT    256     /* Buffer size for the text of a result, including the NUL. */
+#define FAILURES_MAX 1000000 /* The count of consecutive failures stops here. */
 
 struct outcome {
         enum reason reason;
-        int detail; /* meaning depends on the reason; 0 if none */
+        int detail; /* Its meaning depends on `reason`; 0 if unused. */
         span took;
-        const char *said; /* what was seen there, printable; NULL: nothing. Who holds it says how long */
-        instant told;     /* when somebody said so by himself (trap); zero: nobody did */
-        int failures;     /* in a row, this one included; not being able to look neither counts nor ends it */
+        const char *said; /* Printable details, or NULL. The enclosing object defines the ownership. */
+        instant told;     /* When the last trap arrived, or zero. */
+        /* Consecutive failures, including this one. A probe that could not be performed leaves the count
+         * unchanged. */
+        int failures;
 };
 
-/* What a probe that ended so says about the service. */
+/* Returns whether a reason means success, failure or no information about the service. */
 enum finding reason_finding(enum reason reason);
-/* A short stable word for JSON and metrics: "refused", "bad-status"... */
+/* Returns a short, stable keyword for JSON and metrics, such as "refused" or "bad-status". */
 const char *reason_name(enum reason reason);
-/* The reason for a connection that failed with this errno, connected or not. */
+/* Returns the reason for a socket error. `connected` tells whether the connection had been established. */
 enum reason reason_from_errno(int error, bool connected);
 
-/* Whether it may be said: below SAID_TEXT bytes, and as text_clean() leaves it. */
+/* Returns true if `said` is a valid result text: shorter than SAID_TEXT bytes, and with nothing that
+ * text_clean() would change. */
 bool said_is_clean(const char *said, size_t n);
-/* Bytes of the text, `most` at most, that end between two letters: for "%.*s". */
+/* Returns the length of the longest prefix of `text` that has at most `most` bytes and does not split a UTF-8
+ * character. For use with "%.*s". */
 int whole_letters(const char *text, int most);
 
 #define REASON_TEXT 800
-/* A line for people: "http://10.0.0.111/: unexpected status 503, expected 200-399". `target` is check_target()'s,
- * `timeout` the check's. Returns `text`. */
+/* Formats a message for the operator, such as "http://10.0.0.111/: unexpected status 503, expected 200-399".
+ * `target` comes from check_target(), and `timeout` is the check's timeout. Returns `text`. */
 const char *outcome_format(const struct outcome *o, const char *target, span timeout,
                            char text[static REASON_TEXT]);

@@ -1,3 +1,4 @@
+/* The ordered map in which haven-core and haven-checker keep their checks by ID. */
 #include "monitor/table.h"
 
 #include <assert.h>
@@ -5,7 +6,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define ID_SHIFT 23 /* 2^32 numbers on TABLE_SHELVES shelves */
+#define ID_SHIFT 23 /* Maps 2^32 IDs to TABLE_SHELVES shelves. */
 _Static_assert((UINT32_MAX >> ID_SHIFT) + 1 == TABLE_SHELVES, "every number has a shelf");
 
 struct table_entry {
@@ -14,12 +15,12 @@ struct table_entry {
 };
 
 struct table_shelf {
-        struct table_entry *entry; /* by id */
+        struct table_entry *entry; /* Sorted by ID. */
         uint32_t count;
         uint32_t room;
 };
 
-/* Index of the first entry not below `id`. */
+/* Returns the index of the first entry whose ID is not below `id`. */
 static size_t shelf_place(const struct table_shelf *s, uint32_t id)
 {
         size_t low = 0, high = s->count;

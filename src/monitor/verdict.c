@@ -1,3 +1,4 @@
+/* The rise and fall logic of the health checks. haven-checker applies it after each probe. */
 #include "monitor/verdict.h"
 
 #include <assert.h>
@@ -11,7 +12,7 @@ struct verdict verdict_new(instant now)
         return (struct verdict){.state = VERDICT_UNKNOWN, .since = now};
 }
 
-/* Whether the newest `run` findings are there and are all the same as `works`. */
+/* Returns true if there are at least `run` results, and the latest `run` all equal `works`. */
 static bool history_ends_in(const struct verdict *v, int run, bool works)
 {
         uint64_t mask = run == VERDICT_RUN_MAX ? UINT64_MAX : (UINT64_C(1) << run) - 1;
@@ -51,7 +52,7 @@ bool verdict_step(struct verdict *v, int rise, int fall, enum finding finding, i
         if (next == v->state)
                 return false;
         if (next == VERDICT_UNKNOWN)
-                v->known = 0; /* what was seen before we went blind proves nothing about now */
+                v->known = 0; /* Results from before the gap say nothing about the current state. */
         v->state = next;
         v->since = now;
         return true;

@@ -1,9 +1,12 @@
-/* verdict.h - what a row of findings says about a service: unknown, up or down, and since when.
+/* Derives the state of a check ("verdict": unknown, up or down) from the results of its probes
+ * ("findings").
  *
- * A check is unknown until `rise` successes in a row make it up or `fall` failures in a row make it down:
- * neither new nor unseen means healthy. Not being able to look (no descriptor left, no checker) is not the
- * service's failure: it leaves the history alone, and `fall` of it in a row make the check unknown.
- * Pure: no clock, no system call, no allocation. */
+ * A check is unknown until `rise` consecutive successes make it up, or `fall` consecutive failures make it
+ * down. A new or unobserved service is therefore never assumed to be healthy. A probe that could not be
+ * performed, for example for lack of descriptors, is not a failure of the service. It leaves the history
+ * unchanged, and `fall` such probes in a row make the check unknown.
+ *
+ * These functions read no clock, make no system calls and allocate nothing. */
 #pragma once
 
 #include "base/instant.h"
@@ -11,7 +14,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define VERDICT_RUN_MAX 64 /* of rise and fall: the bits of the history */
+#define VERDICT_RUN_MAX 64 /* Maximum of `rise` and `fall`: the number of bits in `history`. */
 
 enum verdict_state { VERDICT_UNKNOWN, VERDICT_UP, VERDICT_DOWN };
 #define VERDICT_STATES 3
@@ -19,23 +22,24 @@ enum verdict_state { VERDICT_UNKNOWN, VERDICT_UP, VERDICT_DOWN };
 enum finding {
         FINDING_WORKS,
         FINDING_BROKEN,
-        FINDING_NONE, /* we could not look */
+        FINDING_NONE, /* The probe could not be performed. */
 };
 
 struct verdict {
         enum verdict_state state;
-        instant since;    /* when it came into this state */
-        uint64_t history; /* newest in bit 0; 1: worked */
-        uint8_t known;    /* bits of it that are findings; the rest has not happened */
-        uint8_t blind;    /* FINDING_NONE in a row, counted up to VERDICT_RUN_MAX */
+        instant since;    /* When the check entered this state. */
+        uint64_t history; /* One bit per probe, the latest in bit 0. 1 means success. */
+        uint8_t known;    /* Number of valid bits in `history`. */
+        uint8_t blind;    /* Consecutive FINDING_NONE results, up to VERDICT_RUN_MAX. */
 };
 
 struct verdict verdict_new(instant now);
 
-/* Takes one finding. True when the state changed. `rise` and `fall` are 1 to VERDICT_RUN_MAX. */
+/* Records one result. Returns true if the state has changed. `rise` and `fall` range from 1 to
+ * VERDICT_RUN_MAX. */
 bool verdict_step(struct verdict *v, int rise, int fall, enum finding finding, instant now);
 
-/* "unknown", "up", "down". */
+/* Returns "unknown", "up" or "down". */
 const char *verdict_name(enum verdict_state state);
-/* -EINVAL for any other word. */
+/* Parses a name from verdict_name(). Returns 0, or -EINVAL for any other string. */
 int verdict_parse(const char *name, enum verdict_state *ret_state);

@@ -1,7 +1,8 @@
-/* command.c - any command as a check, by the three conventions there are; and haven-look and its like,
- * which are more commands: for this machine, and for databases.
+/* Health checks that run a program. These are the user's commands, in any of the three supported styles, and
+ * the helpers haven-look (local checks) and haven-look-postgresql and haven-look-mysql (databases).
  *
- * The command runs elsewhere (command_host.h); here its output is read, bounded, and its end judged. */
+ * This code runs in haven-checker. A separate process starts the program (command_host.h). This file reads a
+ * bounded amount of the program's output and evaluates its exit status. */
 #include "monitor/kinds/command_past.h"
 #include "monitor/kinds/command_words.h"
 #include "monitor/look/sql.h"
@@ -19,34 +20,35 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define OUTPUT_MAX   ((size_t)64 * 1024)        /* kept */
-#define ENDLESS      ((size_t)16 * 1024 * 1024) /* read and thrown away at most: then it will never end */
+#define OUTPUT_MAX ((size_t)64 * 1024) /* Output that is kept per stream. */
+/* A command that prints this much is considered endless, and fails. */
+#define ENDLESS      ((size_t)16 * 1024 * 1024)
 #define READS_A_TURN 16
 
-/* One of the two ways in which a command says something. */
+/* The standard output or standard error of a command. */
 struct stream {
         uv_poll_t poll;
-        int fd;     /* -1: there is none */
-        char *text; /* the first OUTPUT_MAX bytes; grows; NULL: nothing came */
+        int fd;     /* -1 if the stream is not used. */
+        char *text; /* The first OUTPUT_MAX bytes, or NULL if nothing has arrived. */
         size_t n, room;
 };
 
 struct probe {
-        struct command_past *past; /* NULL: its style does not ask for it */
+        struct command_past *past; /* Previous results for the mon style; otherwise NULL. */
         const struct config_check *check;
-        struct stream answer;    /* its output, which is what it has to say */
-        struct stream complaint; /* its error output: warnings, mostly, and what a broken one has to say */
-        int telling;             /* to it, what to look at; -1: it knows */
+        struct stream answer;    /* Standard output, which has the result. */
+        struct stream complaint; /* Standard error, which has warnings and the errors of a broken command. */
+        int telling;             /* Socket for sending a database helper its settings, or -1. */
         int socket;
         uv_poll_t waiting;
-        bool awaits_user; /* the name service has not answered yet */
-        int handles;      /* open ones; free with the last */
-        size_t bytes;     /* of output altogether */
+        bool awaits_user; /* The lookup of the configured user has not finished yet. */
+        int handles;      /* Open libuv handles. The probe is freed with the last one. */
+        size_t bytes;     /* Total size of the output. */
         probe_done_fn *on_done;
         void *user;
 };
 
-/* --- the end --- */
+/* --- Ending a probe --- */
 
 static void on_closed(uv_handle_t *handle)
 {
@@ -75,7 +77,7 @@ static void probe_free(struct probe *p)
         if (p->telling != -1)
                 close(p->telling);
         uv_poll_stop(&p->waiting);
-        close(p->socket); /* if it still runs, it is not wanted any more */
+        close(p->socket); /* Closing the socket cancels the command if it is still running. */
         uv_close((uv_handle_t *)&p->waiting, on_closed);
 }
 
@@ -98,13 +100,14 @@ static bool begins_with(const struct stream *s, const char *line)
         return s->n > 0 && strncmp(s->text, line, strlen(line)) == 0;
 }
 
-/* Whether the one that looks at a database has said that it is connected, in a line before its words. */
+/* Returns true if the database helper has reported that it is connected. That line precedes its result. */
 static bool is_connected(const struct probe *p)
 {
         return is_sql(p) && begins_with(&p->answer, LOOK_CONNECTED);
 }
 
-/* The first line that says something, without what ends it. False: there is none. */
+/* Stores the first non-empty line of `text` in `e`, without trailing spaces. Returns false if there is
+ * none. */
 static bool say_line(const char *text, struct ending *e)
 {
         size_t n;
@@ -117,7 +120,8 @@ static bool say_line(const char *text, struct ending *e)
         return n > 0;
 }
 
-/* What it had to say. A weight is read from an answer only. */
+/* Stores the command's message in `e`. Falls back to standard error if standard output is empty, unless the
+ * output is parsed as a weight. */
 static void say_words(const struct probe *p, struct ending *e)
 {
         const char *answer = p->answer.n == 0 ? "" : p->answer.text;
@@ -128,8 +132,8 @@ static void say_words(const struct probe *p, struct ending *e)
                 say_line(p->complaint.text, e);
 }
 
-/* https://www.monitoring-plugins.org/doc/guidelines.html: 3 is what is wrong with the plugin, not with what
- * it looks at. */
+/* Maps the exit status of a Nagios plugin (https://www.monitoring-plugins.org/doc/guidelines.html). Status 3
+ * means that the plugin itself has failed, not the service. */
 static enum reason reason_nagios(const struct check_command *k, int status)
 {
         switch (status) {
@@ -140,7 +144,7 @@ static enum reason reason_nagios(const struct check_command *k, int status)
         }
 }
 
-/* As haven-look says it (look/main.c). */
+/* Maps the exit status of haven-look (look/main.c). */
 static enum reason reason_look(int status)
 {
         switch (status) {
@@ -151,7 +155,7 @@ static enum reason reason_look(int status)
         }
 }
 
-/* As the programs for databases say it (look/sql.h). */
+/* Maps the exit status of a database helper (look/sql.h). */
 static enum reason reason_sql(int status)
 {
         return status >= LOOK_STATUS && status < LOOK_STATUS + REASONS ? (enum reason)(status - LOOK_STATUS)
@@ -187,7 +191,7 @@ static void judge(struct probe *p, int status, struct ending *e)
                 command_past_add(p->past, c, e->reason == REASON_WORKS, e->said, p->answer.text);
 }
 
-/* --- while it runs --- */
+/* --- Reading the output --- */
 
 static bool keep(struct stream *s, const char *bytes, size_t n)
 {
@@ -208,7 +212,7 @@ static bool keep(struct stream *s, const char *bytes, size_t n)
         return true;
 }
 
-/* More may come: true. */
+/* Reads once from the stream. Returns true if more data may be available. */
 static bool read_some(struct probe *p, struct stream *s)
 {
         static char bytes[64 * 1024];
@@ -219,7 +223,8 @@ static bool read_some(struct probe *p, struct stream *s)
                 return true;
         }
         if (n == 0)
-                uv_poll_stop(&s->poll); /* closed by all, though the command may run on */
+                /* All writers have closed it, but the command may still be running. */
+                uv_poll_stop(&s->poll);
         return false;
 }
 
@@ -229,10 +234,11 @@ static void read_rest(struct probe *p, struct stream *s)
                 ;
 }
 
-/* Nobody can look into it any more. That it cannot be told is seen by how it ends. */
+/* Sends the database helper its settings, once it has made its memory unreadable to other processes. A send
+ * error is ignored, because the helper's exit status reveals it. */
 static void tell(struct probe *p)
 {
-        static struct command_words r; /* too much for a stack */
+        static struct command_words r; /* Too large for the stack. */
 
         command_words_told(p->check, &r);
         if (r.n <= sizeof(r.bytes))
@@ -259,8 +265,8 @@ static void on_output(uv_poll_t *poll, int status, int events)
         over(p, &e);
 }
 
-/* A script that a shell would run all the same, or whose interpreter is missing: the kernel's error alone names
- * neither. */
+/* Explains why a script could not be executed: it has no #! line (a shell would still run it), or its
+ * interpreter is missing. The errno alone is misleading in both cases. */
 static void say_why_not_run(const struct probe *p, struct ending *e)
 {
         char **argv = p->check->kind == CHECK_COMMAND ? p->check->command.argv : NULL;
@@ -274,7 +280,8 @@ static void say_why_not_run(const struct probe *p, struct ending *e)
 static void on_status(uv_poll_t *poll, int poll_status, int events)
 {
         struct probe *p = poll->data;
-        struct command_status status = {.end = COMMAND_NOT_RUN, .value = ECHILD}; /* who runs it died */
+        /* Applies if haven-commands has exited without a reply. */
+        struct command_status status = {.end = COMMAND_NOT_RUN, .value = ECHILD};
         struct ending e = {0};
 
         if (recv(p->socket, &status, sizeof(status), MSG_DONTWAIT) == -1 && errno == EAGAIN)
@@ -325,7 +332,7 @@ static void cut(struct probe *p, struct ending *ret_ending)
         probe_free(p);
 }
 
-/* --- the beginning --- */
+/* --- Starting a probe --- */
 
 static int send_request(int to, const struct command_words *r, const int fd[static COMMAND_FDS])
 {
@@ -349,10 +356,11 @@ static int send_request(int to, const struct command_words *r, const int fd[stat
         return sendmsg(to, &m, MSG_DONTWAIT | MSG_NOSIGNAL) == -1 ? -errno : 0;
 }
 
-/* Of each of the command's descriptors the other end is ours, or -1. */
+/* Creates the command's descriptors in `theirs`. `ours` receives the other end of each, or -1 if there is
+ * none. */
 static int open_ends(const struct probe *p, int theirs[static COMMAND_FDS], int ours[static COMMAND_FDS])
 {
-        bool joined = p->past != NULL; /* mon reads both as one */
+        bool joined = p->past != NULL; /* mon reads standard output and standard error as one stream. */
         int two[2];
 
         for (size_t i = 0; i < COMMAND_FDS; i++)
@@ -390,10 +398,10 @@ static void close_all(const int fd[static COMMAND_FDS])
                         close(fd[i]);
 }
 
-/* Asks for the command; its descriptors are the probe's. */
+/* Asks haven-commands to start the command, and stores the local ends of its descriptors in the probe. */
 static int request(struct probe *p, const struct probe_house *house)
 {
-        static struct command_words r; /* too much for a stack */
+        static struct command_words r; /* Too large for the stack. */
         int theirs[COMMAND_FDS], ours[COMMAND_FDS];
         int e = open_ends(p, theirs, ours);
 
@@ -442,7 +450,8 @@ static int begin(void *shared, const struct probe_house *house, const struct con
         e = request(p, house);
         if (e != 0) {
                 free(p);
-                if (e == -EPIPE) { /* who runs them is dead: the core starts us both again */
+                /* haven-commands has exited. Exit too, so that haven-core restarts both. */
+                if (e == -EPIPE) {
                         uv_stop(house->loop);
                         e = -ECHILD;
                 }

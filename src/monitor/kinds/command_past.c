@@ -1,3 +1,4 @@
+/* Keeps the previous result of each mon-style command check in haven-checker. */
 #include "monitor/kinds/command_past.h"
 
 #include <errno.h>
@@ -7,9 +8,10 @@
 #include <string.h>
 #include <time.h>
 
-#define OUTPUT_MAX 4096 /* told of a long one */
+#define OUTPUT_MAX 4096 /* Longer output is truncated. */
 
-/* As mon counts: of the newest failure or success, and of the first since the state was another. 0: none. */
+/* The history of one check. As in mon, `first_failure` and `first_success` are the start of the latest run of
+ * failures or successes. A time of 0 means never. */
 struct memory {
         const struct config_check *check;
         time_t last_failure, first_failure, last_success, first_success;
@@ -18,7 +20,7 @@ struct memory {
 };
 
 struct command_past {
-        void *tree; /* tsearch(3), by check */
+        void *tree; /* A tsearch(3) tree, keyed by check. */
 };
 
 static int compare(const void *a, const void *b)

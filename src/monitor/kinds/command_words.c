@@ -1,3 +1,4 @@
+/* Builds the arguments and the environment of check commands and helper programs. Runs in haven-checker. */
 #include "monitor/kinds/command_words.h"
 
 #include <assert.h>
@@ -24,7 +25,7 @@ static const char *base_of(const char *path)
         return slash == NULL ? path : slash + 1;
 }
 
-/* What mon sets for every monitor; the user's own settings come after and win. */
+/* Adds the variables that mon sets for every monitor. The check's own environment settings override them. */
 static void put_mon(struct command_words *r, const struct config_check *c, const struct command_past *past)
 {
         const struct check_command *k = &c->command;
@@ -54,7 +55,8 @@ static bool is_set(const struct check_command *k, const char *setting)
         return false;
 }
 
-/* Takes out what the user sets otherwise: which of two wins is the program's own choice. */
+/* Removes the default variables that the check's configuration also sets. With duplicates, the program would
+ * decide which one applies. */
 static void drop_overridden(struct command_words *r, const struct check_command *k, size_t from)
 {
         size_t to = from;
@@ -144,7 +146,7 @@ static void put_look(struct command_words *r, const char *directory, const struc
 
 static void put_setting(struct command_words *r, const char *name, const char *value)
 {
-        char text[640]; /* a query has 511 characters at most */
+        char text[640]; /* A query has at most 511 characters. */
 
         if (value == NULL)
                 return;
@@ -152,7 +154,8 @@ static void put_setting(struct command_words *r, const char *name, const char *v
         put(r, &r->head.settings, text);
 }
 
-/* What it looks at it is told later (command_words_told()): others of this user can read an environment. */
+/* Adds the command of a database helper. Its settings are sent later (command_words_told()), because other
+ * processes of the same user can read its environment. */
 static void put_sql(struct command_words *r, const char *directory, const struct config_check *c)
 {
         char program[560];

@@ -1,5 +1,5 @@
-/* command_words.h - what is run for a check: the program, its arguments and its environment, as they are sent
- * to who runs it (command_host.h). */
+/* Builds the request that haven-checker sends to haven-commands (command_host.h): the program, its arguments
+ * and its environment. */
 #pragma once
 
 #include "config/check.h"
@@ -7,17 +7,17 @@
 #include "monitor/runner/command_host.h"
 
 struct command_words {
-        struct command_request head; /* and `bytes` right behind it, as it is sent */
+        struct command_request head; /* `head` and `bytes` are sent as one block. */
         char bytes[COMMAND_REQUEST_MAX - sizeof(struct command_request)];
-        size_t n; /* of them; beyond their number: it did not fit */
+        size_t n; /* Bytes used. Exceeds the size of `bytes` if the strings did not fit. */
 };
 
-/* `directory` is where haven-look and its like lie; `past` may be NULL where the style does not ask for it.
- */
+/* Builds the request for `check`. `directory` contains haven-look and the database helpers. `past` may be
+ * NULL unless the check uses the mon style. */
 void command_words_of(const struct config_check *check, const struct command_past *past,
                       const char *directory, struct command_words *ret_words);
-/* What a program that looks at a database is told on its standard input, once nobody can look into it: its
- * `settings`, in `bytes`. */
+/* Builds the settings for a database helper in `ret_words->bytes`. The helper reads them from its standard
+ * input, after it has made its memory unreadable to other processes. */
 void command_words_told(const struct config_check *check, struct command_words *ret_words);
-/* What is to be sent of it; above COMMAND_REQUEST_MAX: it is too long. */
+/* Returns the size of the request. A size above COMMAND_REQUEST_MAX means that the request is too long. */
 size_t command_words_size(const struct command_words *w);

@@ -1,3 +1,4 @@
+/* Connects, sends one request and reads the response for the simple TCP check types in haven-checker. */
 #include "monitor/kinds/connection.h"
 
 #include <errno.h>
@@ -50,7 +51,7 @@ void connection_hear(struct connection *c, connection_take_fn *take)
 static void probe_free(struct connection *c)
 {
         poller_close(c->poller, &c->polled);
-        free(c); /* and what it is the first member of */
+        free(c); /* Also frees the enclosing struct probe. */
 }
 
 void connection_over(struct connection *c, const struct ending *e)

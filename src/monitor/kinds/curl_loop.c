@@ -1,3 +1,4 @@
+/* Connects libcurl to haven-checker's event loop, and maps libcurl's errors to check results. */
 #include "monitor/kinds/curl_loop.h"
 
 #include "monitor/kinds/pattern.h"
@@ -9,8 +10,9 @@
 #include <sys/socket.h>
 #include <time.h>
 
-#define STOCK_MAX                                                                                            \
-        64 /* handles kept; at 10 000 looks a second of some milliseconds each, that many run at once */
+/* Maximum number of pooled handles. About this many are in use at 10,000 probes per second that take a few
+ * milliseconds each. */
+#define STOCK_MAX 64
 
 struct curl_loop {
         uv_loop_t *loop;
@@ -20,11 +22,11 @@ struct curl_loop {
         size_t stock_count;
 };
 
-/* Hangs on a handle while its transfer runs. */
+/* Attached to a handle (CURLOPT_PRIVATE) while its transfer runs. */
 struct transfer {
         curl_done_fn *on_done;
         void *user;
-        curl_socket_t fd; /* its newest; -1: none so far */
+        curl_socket_t fd; /* The transfer's latest socket, or -1. */
 };
 
 struct curl_socket {
@@ -70,7 +72,7 @@ static void collect_done(struct curl_loop *c)
 static void on_socket_ready(uv_poll_t *poll, int status, int events)
 {
         struct curl_socket *s = poll->data;
-        struct curl_loop *c = s->owner; /* curl may drop the socket within */
+        struct curl_loop *c = s->owner; /* libcurl may free `s` during the call below. */
         int flags = status < 0 ? CURL_CSELECT_ERR : 0;
         int running;
 
@@ -193,7 +195,7 @@ int curl_room_open(const struct probe_house *house, void **ret_shared)
 void curl_room_close(void *shared)
 {
         curl_loop_free(shared);
-        pattern_forget(); /* this object has a cache of its own */
+        pattern_forget(); /* This shared object has its own pattern cache. */
 }
 
 CURL *curl_loop_borrow(struct curl_loop *c)
@@ -205,14 +207,15 @@ CURL *curl_loop_borrow(struct curl_loop *c)
         curl_easy_setopt(e, CURLOPT_PROXY, "");
         curl_easy_setopt(e, CURLOPT_NOSIGNAL, 1L);
         curl_easy_setopt(e, CURLOPT_FOLLOWLOCATION, 0L);
-        curl_easy_setopt(e, CURLOPT_FRESH_CONNECT, 1L); /* a kept one hides that no more are accepted */
+        /* Reusing a connection would hide a server that accepts no new ones. */
+        curl_easy_setopt(e, CURLOPT_FRESH_CONNECT, 1L);
         curl_easy_setopt(e, CURLOPT_FORBID_REUSE, 1L);
         curl_easy_setopt(e, CURLOPT_SSL_VERIFYPEER, 0L);
         curl_easy_setopt(e, CURLOPT_SSL_VERIFYHOST, 0L);
         curl_easy_setopt(e, CURLOPT_SSL_SESSIONID_CACHE, 0L);
 #if CURL_AT_LEAST_VERSION(7, 87, 0)
-        /* A name server that does not answer must not hold the loop: a cut lookup leaves its thread behind
-         * instead of waiting for it. */
+        /* An unresponsive name server must not block the event loop. With this option, an aborted lookup
+         * abandons its resolver thread instead of waiting for it. */
         curl_easy_setopt(e, CURLOPT_QUICK_EXIT, 1L);
 #endif
         return e;
@@ -288,7 +291,8 @@ void curl_set_trust(CURL *easy, bool verify, const char *ca)
                 return;
         curl_easy_setopt(easy, CURLOPT_CAINFO, ca);
 #if CURL_AT_LEAST_VERSION(7, 87, 0)
-        curl_easy_setopt(easy, CURLOPT_CA_CACHE_TIMEOUT, 0L); /* else a new file is seen after a day */
+        /* Otherwise libcurl caches the file and notices a change only after a day. */
+        curl_easy_setopt(easy, CURLOPT_CA_CACHE_TIMEOUT, 0L);
 #endif
 }
 
@@ -304,7 +308,7 @@ static enum reason reason_from_curl(CURL *easy, CURLcode code, int *ret_detail)
         case CURLE_COULDNT_RESOLVE_HOST: return REASON_NAME_NOT_FOUND;
         case CURLE_COULDNT_CONNECT:
                 *ret_detail = (int)error;
-                /* curl names no errno when every address of a name has failed */
+                /* libcurl reports no errno when all addresses of a name have failed. */
                 return error == 0 ? REASON_REFUSED : reason_from_errno((int)error, false);
         case CURLE_OPERATION_TIMEDOUT: return connected_us > 0 ? REASON_NO_ANSWER : REASON_NO_CONNECTION;
         case CURLE_RECV_ERROR:
@@ -320,10 +324,10 @@ static enum reason reason_from_curl(CURL *easy, CURLcode code, int *ret_detail)
         case CURLE_REMOTE_FILE_NOT_FOUND: return REASON_MISSING;
         case CURLE_OUT_OF_MEMORY: *ret_detail = ENOMEM; return REASON_LOCAL;
         case CURLE_INTERFACE_FAILED: *ret_detail = EADDRNOTAVAIL; return REASON_LOCAL;
-        case CURLE_SSL_CERTPROBLEM: /* our own */
+        case CURLE_SSL_CERTPROBLEM: /* A problem with the check's own client certificate. */
         case CURLE_SSL_CACERT_BADFILE: return REASON_LOCAL;
 #if CURL_AT_LEAST_VERSION(7, 77, 0)
-        case CURLE_SSL_CLIENTCERT: return REASON_TLS; /* the server wants one */
+        case CURLE_SSL_CLIENTCERT: return REASON_TLS; /* The server requires a client certificate. */
 #endif
         case CURLE_FAILED_INIT:
         case CURLE_NOT_BUILT_IN:
@@ -340,13 +344,14 @@ void curl_ending(CURL *easy, CURLcode code, const char *error_text, struct endin
         case REASON_CERTIFICATE:
         case REASON_DENIED:
         case REASON_BAD_ANSWER: ending_say(ret_ending, "%s", error_text); break;
-        default: break; /* the reason says as much */
+        default: break; /* The reason needs no further text. */
         }
         if (code == CURLE_SSL_CACERT_BADFILE || code == CURLE_SSL_CERTPROBLEM)
                 ending_say(ret_ending, "%s", error_text);
 }
 
-/* "Expire date:Jan  2 10:00:00 2027 GMT", of the server's own, which is the first. -1: it was not shown. */
+/* Returns the expiry time of the server's certificate, which is first in the chain, or -1 if there is none.
+ * libcurl formats it as "Expire date:Jan  2 10:00:00 2027 GMT". */
 static time_t certificate_end(CURL *easy)
 {
         static const char name[] = "Expire date:";
@@ -387,7 +392,8 @@ void curl_judge_certificate(CURL *easy, int days, struct ending *ret_ending)
                 left, left == 1 ? "" : "s", date, days);
 }
 
-/* For libcurl a connection is one when its TLS session stands (seen with 7.88). */
+/* Returns true if the TCP connection is established. libcurl (as of 7.88) reports a connection only after the
+ * TLS handshake. */
 static bool is_connected(CURL *easy)
 {
         struct sockaddr_storage peer;

@@ -1,6 +1,7 @@
-/* curl_loop.h - libcurl's multi-socket interface on the loop, and a stock of its handles.
+/* Runs libcurl's multi-socket interface on haven-checker's event loop, and keeps a pool of easy handles. All
+ * check types that use libcurl share this code.
  *
- * A handle is tens of KiB: an idle check has none, a look borrows one. For every kind that libcurl speaks. */
+ * A handle takes tens of KiB, so a check borrows one only while a probe is running. */
 #pragma once
 
 #include "monitor/probe.h"
@@ -9,35 +10,40 @@
 
 struct curl_loop;
 
-/* The transfer is over, its handle still holds all about it. */
+/* Called when a transfer has ended. Its results can still be read from `easy`. */
 typedef void curl_done_fn(void *user, CURL *easy, CURLcode code);
 
-/* A kind's door (probe.h): what it shares is such a loop, closed after its transfers are. */
+/* Implementations of `open` and `close` for struct probe_kind (probe.h). The shared object is a struct
+ * curl_loop. All transfers must have ended before it is closed. */
 int curl_room_open(const struct probe_house *house, void **ret_shared);
 void curl_room_close(void *shared);
 
-/* A handle with nothing set but what every check wants: no proxy, no signal, nothing reused, no redirects,
- * no certificate verified. NULL: no memory. */
+/* Returns a handle with the defaults for all checks: no proxy, no signals, no connection reuse, no redirects
+ * and no certificate verification. Returns NULL if out of memory. */
 CURL *curl_loop_borrow(struct curl_loop *c);
-/* Begins; `on_done` comes once from the loop, unless it is given back before. 0 or a negative errno. */
+/* Starts the transfer. `on_done` is called once from the event loop, unless the handle is returned earlier.
+ * Returns 0 or a negative errno. */
 int curl_loop_begin(struct curl_loop *c, CURL *easy, curl_done_fn *on_done, void *user);
-/* Looks after all transfers though no socket is ready. */
+/* Lets all transfers make progress even though no socket is ready. */
 void curl_loop_nudge(struct curl_loop *c);
-/* Gives the handle back, its transfer cut if one is under way. */
+/* Returns the handle to the pool, and aborts its transfer if one is in progress. */
 void curl_loop_return(struct curl_loop *c, CURL *easy);
-/* The same, and it is not lent again: its TLS sessions go with it. */
+/* Like curl_loop_return(), but destroys the handle together with its cached TLS sessions. */
 void curl_loop_forget(struct curl_loop *c, CURL *easy);
 
-/* From where it speaks, and to whom, whatever the url's host is; a family of 0: as it is. The list is to be
- * freed after the transfer; NULL: none. */
+/* Sets the source address, and the address to connect to instead of the URL's host. An address with family 0
+ * leaves the default. Returns a list that the caller must free after the transfer, or NULL. */
 struct curl_slist *curl_set_ends(CURL *easy, const struct ip *source, const struct ip *to);
 
-/* Whether the certificate must be good, by the file `ca`; NULL: by what the system trusts. */
+/* Sets whether the server's certificate is verified. `ca` is the file of trusted certificates, or NULL for
+ * the system's trust store. */
 void curl_set_trust(CURL *easy, bool verify, const char *ca);
 
-/* The reason and detail of what libcurl could not do; `error_text` is its own words, which go with some. */
+/* Converts libcurl's result to a reason and a detail. For some reasons, libcurl's message `error_text` is
+ * included. */
 void curl_ending(CURL *easy, CURLcode code, const char *error_text, struct ending *ret_ending);
-/* What worked is no success when the server's certificate lasts fewer days. CURLOPT_CERTINFO was set. */
+/* Turns a successful result into a failure if the server's certificate expires in fewer than `days` days.
+ * Requires CURLOPT_CERTINFO. */
 void curl_judge_certificate(CURL *easy, int days, struct ending *ret_ending);
-/* How far a transfer had come that is cut now. */
+/* Returns the reason for a timed-out transfer, according to how far it got. */
 enum reason curl_progress(CURL *easy);

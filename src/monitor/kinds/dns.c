@@ -1,5 +1,6 @@
-/* dns.c - one question to one name server, by c-ares: it asks again when nothing comes, and by TCP when
- * the answer is too long for UDP. No file of this machine is asked. */
+/* The `dns` check type of haven-checker, which sends one query to one name server. c-ares retransmits the
+ * query if there is no response, and switches to TCP if the response is too long for UDP. Local files such as
+ * /etc/hosts are not consulted. */
 #include "monitor/kinds/dns_answer.h"
 #include "monitor/probe.h"
 #include "monitor/runner/ares_loop.h"
@@ -23,9 +24,9 @@
 struct probe {
         struct ares_loop ares;
         const struct config_check *check;
-        bool dead; /* being freed: what c-ares says now is of no interest */
+        bool dead; /* The probe is being freed, so callbacks from c-ares are ignored. */
         bool done;
-        bool malformed; /* the server has sent a malformed datagram */
+        bool malformed; /* The server has sent a malformed datagram. */
         struct ending ending;
         probe_done_fn *on_done;
         void *user;
@@ -48,7 +49,7 @@ static void cut(struct probe *p, struct ending *ret_ending)
         probe_free(p);
 }
 
-/* Names end with a dot, or not; an address may be written in full. */
+/* Compares two records. A trailing dot in a name is ignored, and addresses are compared by value. */
 static bool same_record(const char *a, const char *b)
 {
         size_t n = strlen(a), m = strlen(b);
@@ -88,7 +89,9 @@ static void judge_answer(const struct check_dns *check, const uint8_t *bytes, si
         for (size_t i = 0; check->expect != NULL && i < answer.count; i++) {
                 bool expected = is_expected(check, answer.text[i]);
                 e->reason = expected ? REASON_WORKS : REASON_MISMATCH;
-                if (expected == check->others) { /* one good one is enough, or one bad one */
+                /* The first expected record decides if `others` are allowed; otherwise the first unexpected
+                 * one does. */
+                if (expected == check->others) {
                         ending_say(e, "%s", answer.text[i]);
                         return;
                 }
@@ -114,7 +117,7 @@ static void judge(struct probe *p, int status, int timeouts, const uint8_t *byte
                         e->reason = timeouts == 0 ? REASON_REFUSED : REASON_SILENT;
                 break;
 #if HAVE_DNSREC
-        case ARES_ENOSERVER: /* see set_server() */
+        case ARES_ENOSERVER: /* See set_server(). */
                 e->reason = REASON_LOCAL;
                 e->detail = EAFNOSUPPORT;
                 ending_say(
@@ -134,7 +137,7 @@ static void judge(struct probe *p, int status, int timeouts, const uint8_t *byte
         }
 }
 
-/* Comes from within c-ares, so nothing is freed here. */
+/* Records the result. This is called from within c-ares, so the probe must not be freed here. */
 static void on_answer(void *user, int status, int timeouts, unsigned char *bytes, int size)
 {
         struct probe *p = user;
@@ -145,7 +148,8 @@ static void on_answer(void *user, int status, int timeouts, unsigned char *bytes
         p->done = true;
 }
 
-/* Inspects the next datagram without consuming it, so that a malformed response is not taken for silence. */
+/* Inspects the next datagram without consuming it, so that a malformed response is not mistaken for no
+ * response. */
 static void on_readable(void *user, ares_socket_t fd)
 {
         static uint8_t bytes[NS_MAXMSG];
@@ -209,7 +213,7 @@ static int set_server(struct probe *p)
 }
 #endif
 
-/* It is over, or goes on. */
+/* Ends the probe if it has a result, and otherwise waits for c-ares again. */
 static void on_turn(void *user)
 {
         struct probe *p = user;
@@ -269,7 +273,7 @@ static int begin(void *shared, const struct probe_house *house, const struct con
                 return r;
         }
         send_query(p, check->dns.name, dns_type_number((enum dns_type)check->dns.type));
-        if (p->done) /* refused at once: told from the loop, as everything */
+        if (p->done) /* The query failed at once, but results must be reported from the event loop. */
                 ares_loop_wake(&p->ares);
         else
                 ares_loop_wait(&p->ares);

@@ -1,3 +1,4 @@
+/* Converts the records of a DNS response to text with libresolv. Runs in haven-checker. */
 #include "monitor/kinds/dns_answer.h"
 
 #include "base/bytes.h"
@@ -21,7 +22,7 @@ int dns_type_number(enum dns_type type)
         return numbers[type];
 }
 
-/* The name at the cursor; names may point back into the whole message. */
+/* Reads the name at the cursor. A compressed name can refer to any earlier part of the message. */
 static bool read_name(const ns_msg *m, struct reader *r, char name[static NS_MAXDNAME])
 {
         int n = ns_name_uncompress(ns_msg_base(*m), ns_msg_end(*m), r->at, name, NS_MAXDNAME);
@@ -39,7 +40,7 @@ static bool read_address(struct reader *r, int family, char *text)
         return bytes != NULL && inet_ntop(family, bytes, text, DNS_RECORD_TEXT) != NULL;
 }
 
-/* The first string of it. */
+/* Reads the first string of a TXT record. */
 static bool read_txt(struct reader *r, char *text)
 {
         size_t n = get_u8(r);

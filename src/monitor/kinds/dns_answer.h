@@ -1,4 +1,4 @@
-/* dns_answer.h - the records of one type in a DNS message (RFC 1035), as people write them. */
+/* Extracts the records of one type from a DNS response (RFC 1035) as text, for the `dns` check type. */
 #pragma once
 
 #include "config/check.h"
@@ -10,11 +10,11 @@
 #define DNS_RECORD_TEXT 288
 
 struct dns_answer {
-        size_t count; /* no more than DNS_RECORDS_MAX are read */
+        size_t count; /* At most DNS_RECORDS_MAX; further records are ignored. */
         char text[DNS_RECORDS_MAX][DNS_RECORD_TEXT];
 };
 
-/* 0, or -EBADMSG for what is no DNS message. The bytes come from a stranger. */
+/* Parses an untrusted response. Returns 0, or -EBADMSG if it is not a valid DNS message. */
 int dns_answer_read(const uint8_t *bytes, size_t size, enum dns_type type, struct dns_answer *ret_answer);
-/* The number of a type on the wire. */
+/* Returns the number that represents `type` in the DNS protocol. */
 int dns_type_number(enum dns_type type);

@@ -1,3 +1,4 @@
+/* Helper functions that the check types of haven-checker share. They are declared in monitor/probe.h. */
 #include "monitor/probe.h"
 
 #include "base/text.h"
@@ -25,7 +26,8 @@ static int bind_to(int fd, const struct ip *source)
         socklen_t size = ip_to_sockaddr(source, 0, &from);
         int on = 1;
 
-        /* the port is chosen at connect, when both ends are known: more than 64 K connections are possible */
+        /* Let connect() choose the port, when both endpoints are known. This allows more than 64 K
+         * connections. */
         setsockopt(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &on, sizeof(on));
         return bind(fd, (struct sockaddr *)&from, size) == -1 ? -errno : 0;
 }

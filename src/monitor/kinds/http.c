@@ -1,8 +1,10 @@
-/* http.c - https by libcurl, and of http what web.c leaves to it.
+/* The libcurl implementation of haven-checker's `http` check type. It handles HTTPS, and the plain HTTP
+ * checks that the built-in client (web.c) does not support.
  *
- * Every probe is a connection of its own. No proxy and no environment is asked; a certificate is verified
- * where the check says so: it asks a service by the address it lives on, where the certificate names the
- * site. Nothing is ever decompressed: none is asked for, and what comes so all the same is taken as it is. */
+ * Every probe opens a new connection. No proxy is used, and the environment is ignored. The certificate is
+ * verified only if the check asks for it, because a check usually addresses a server by its IP address while
+ * the certificate names the site. The response is never decompressed. No compression is requested, and a body
+ * that is compressed anyway is used as it is. */
 #include "monitor/kinds/curl_loop.h"
 #include "monitor/kinds/http_digest.h"
 #include "monitor/kinds/http_judge.h"
@@ -23,12 +25,12 @@ struct probe {
         CURL *easy;
         struct curl_slist *headers, *connect_to;
         size_t header_bytes;
-        int status;    /* of the newest answer */
-        bool switched; /* the server has changed to another protocol, which is what was asked for */
+        int status;    /* Status of the latest response. */
+        bool switched; /* The server has switched protocols (status 101), as requested. */
         size_t body_bytes;
-        bool enough;        /* no more of it is wanted */
-        char *body;         /* kept only if something is expected of it */
-        EVP_MD_CTX *digest; /* of the whole body; NULL: none is expected */
+        bool enough;        /* The rest of the body is not needed. */
+        char *body;         /* Kept only if the check has an `expect` pattern. */
+        EVP_MD_CTX *digest; /* Digest of the whole body, or NULL if the check has none. */
         char error[CURL_ERROR_SIZE];
         probe_done_fn *on_done;
         void *user;
@@ -60,7 +62,7 @@ static void judge_answer(struct probe *p, struct ending *e)
         }
 }
 
-/* A transfer that curl gave up because our callback had enough: was it enough? */
+/* Returns true if libcurl aborted the transfer because on_body() had received enough of the body. */
 static bool stopped_by_us(const struct probe *p, CURLcode code)
 {
         return code == CURLE_WRITE_ERROR && p->enough;
@@ -95,7 +97,7 @@ static size_t on_header(char *bytes, size_t size, size_t n, void *user)
         p->header_bytes += size * n;
         if (n >= 12 && strncmp(bytes, "HTTP/1.", 7) == 0)
                 p->status = atoi(bytes + 9);
-        p->switched = p->status == 101 && bytes[0] == '\r'; /* the end of its headers */
+        p->switched = p->status == 101 && bytes[0] == '\r'; /* An empty line ends the headers. */
         return p->header_bytes > HTTP_HEADERS_MAX || p->switched ? 0 : size * n;
 }
 
@@ -116,7 +118,8 @@ static size_t on_body(char *bytes, size_t size, size_t n, void *user)
         }
         p->body_bytes += take;
         if (p->body != NULL)
-                p->body[p->body_bytes] = '\0'; /* regexec(3) wants a string, whatever REG_STARTEND says */
+                /* regexec(3) requires a terminating NUL, even with REG_STARTEND. */
+                p->body[p->body_bytes] = '\0';
         p->enough = p->digest == NULL && http_body_is_enough(p->check, p->body, before, p->body_bytes);
         return p->enough ? 0 : n;
 }
@@ -166,7 +169,7 @@ static void set_options(struct probe *p)
         curl_easy_setopt(e, CURL_OPTION_REDIR_PROTOCOLS, CURL_PROTOCOLS_HTTP);
         curl_easy_setopt(e, CURLOPT_FOLLOWLOCATION, p->check->redirect == HTTP_REDIRECT_FOLLOW ? 1L : 0L);
         curl_easy_setopt(e, CURLOPT_MAXREDIRS, REDIRECTS_MAX);
-        /* a portal that sends a cookie along wants it back; the next look begins without */
+        /* Return cookies during redirects, as some portals require. Each probe starts without cookies. */
         curl_easy_setopt(e, CURLOPT_COOKIEFILE, "");
         curl_easy_setopt(e, CURLOPT_COOKIELIST, "ALL");
         curl_easy_setopt(e, CURLOPT_HTTP_VERSION, curl_version_of(p->check));

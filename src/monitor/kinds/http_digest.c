@@ -1,3 +1,5 @@
+/* Computes the MD5 or SHA-256 digest of an HTTP body with OpenSSL, for the libcurl client in
+ * haven-checker. */
 #include "monitor/kinds/http_digest.h"
 
 #include <errno.h>

@@ -1,3 +1,4 @@
+/* Matches the status and the body of an HTTP response against a check. Runs in haven-checker. */
 #include "monitor/kinds/http_judge.h"
 
 #include "base/perl.h"
@@ -41,7 +42,7 @@ bool http_body_is_enough(const struct check_http *check, const char *body, size_
 {
         if (now >= HTTP_BODY_MAX || now < HTTP_BODY_LOOK || before >= HTTP_BODY_LOOK)
                 return now >= HTTP_BODY_MAX;
-        /* Perl's may say what is not there, which only the whole page shows */
+        /* A Perl pattern can require that something is absent, which only the whole body can show. */
         return check->expect == NULL ||
                (!perl_is(check->expect) && pattern_matches(check->expect, body, now));
 }

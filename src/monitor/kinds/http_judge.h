@@ -1,15 +1,17 @@
-/* http_judge.h - what an HTTP answer is worth to a check, however it was fetched. */
+/* Evaluates an HTTP response against the settings of a check. Both the built-in client (web.c) and the
+ * libcurl client (http.c) use it. */
 #pragma once
 
 #include "monitor/probe.h"
 
-#define HTTP_BODY_MAX    ((size_t)1024 * 1024) /* of a body, that is read and matched */
-#define HTTP_BODY_LOOK   ((size_t)64 * 1024)   /* and mostly all that is needed of it */
-#define HTTP_HEADERS_MAX ((size_t)64 * 1024)   /* of all header lines together */
+#define HTTP_BODY_MAX    ((size_t)1024 * 1024) /* The most body bytes that are read and matched. */
+#define HTTP_BODY_LOOK   ((size_t)64 * 1024)   /* Reading usually stops after this many body bytes. */
+#define HTTP_HEADERS_MAX ((size_t)64 * 1024)   /* Maximum size of all header lines together. */
 
-/* `body` ends with a NUL and may be NULL where nothing is expected of it, or nothing came. */
+/* Evaluates the status and the body. `body` must be NUL-terminated. It may be NULL if the body is empty or
+ * the check has no `expect` pattern. */
 void http_judge(const struct check_http *check, int status, const char *body, size_t body_size,
                 struct ending *ret_ending);
-/* Whether no more of the body is wanted, of which `before` bytes were there, and `now` are: the next one may
- * never come. */
+/* Returns true if the rest of the body is not needed. `before` and `now` are the body sizes before and after
+ * the latest read. The caller should then stop reading, because further data might never arrive. */
 bool http_body_is_enough(const struct check_http *check, const char *body, size_t before, size_t now);

@@ -1,3 +1,4 @@
+/* The state machine that parses HTTP responses for haven-checker's built-in HTTP client (web.c). */
 #include "monitor/kinds/http_response.h"
 
 #include <string.h>
@@ -32,7 +33,7 @@ enum field { FIELD_NONE, FIELD_OTHER, FIELD_LENGTH, FIELD_CODING };
 /* Each parse_*() function receives at least one byte, and returns the first byte that it did not consume. */
 typedef const char *parse_fn(struct http_response *r, const char *p, const char *end);
 
-/* --- characters and words --- */
+/* --- Characters and words --- */
 
 /* The token characters (RFC 9110 5.6.2) in lower case, indexed by character; a space for all others. */
 static const char token_lower[] = "                                "
@@ -100,7 +101,7 @@ static bool length_append(struct http_response *r, unsigned base, unsigned digit
                !__builtin_add_overflow(r->length, digit, &r->length);
 }
 
-/* --- state transitions --- */
+/* --- State transitions --- */
 
 static const char *enter(struct http_response *r, enum state state, const char *p)
 {
@@ -134,7 +135,7 @@ static const char *parse_lf(struct http_response *r, const char *p, const char *
         return enter(r, STATE_UNUSUAL, p);
 }
 
-/* --- status line --- */
+/* --- Status line --- */
 
 static const char *parse_start(struct http_response *r, const char *p, const char *end)
 {
@@ -143,7 +144,7 @@ static const char *parse_start(struct http_response *r, const char *p, const cha
 
 static const char *parse_version(struct http_response *r, const char *p, const char *end)
 {
-        static const char pattern[] = "HTTP/0.0 "; /* 0 matches any digit */
+        static const char pattern[] = "HTTP/0.0 "; /* '0' matches any digit. */
         size_t i = r->word_size;
 
         for (; p < end && i < sizeof(pattern) - 1; p++, i++)
@@ -175,7 +176,7 @@ static const char *parse_reason(struct http_response *r, const char *p, const ch
         return p == end ? p : end_line(r, STATE_LINE_START, p, end);
 }
 
-/* --- header and trailer fields --- */
+/* --- Header and trailer fields --- */
 
 /* Selects the parser for a line that continues the previous field (obsolete line folding). */
 static enum state continue_value(struct http_response *r)
@@ -291,7 +292,7 @@ static const char *parse_coding(struct http_response *r, const char *p, const ch
         return enter(r, STATE_VALUE, p);
 }
 
-/* --- body --- */
+/* --- Body --- */
 
 static enum state begin_chunk(struct http_response *r)
 {
@@ -369,9 +370,10 @@ static enum http_event take_body(struct http_response *r, struct http_bytes *inp
         return HTTP_BODY_PART;
 }
 
-/* --- interface --- */
+/* --- Interface --- */
 
-/* Consumes everything except body data, until the input ends or a state without a parse_*() function. */
+/* Consumes everything except body data. Stops at the end of the input, or in a state that has no parse_*()
+ * function. */
 static void parse_lines(struct http_response *r, struct http_bytes *input)
 {
         static parse_fn *const parsers[STATE_HEADERS_END] = {

@@ -1,4 +1,5 @@
-/* http_response.h - incremental parser for one HTTP/1.x response (RFC 9112).
+/* An incremental parser for one HTTP/1.x response (RFC 9112), used by haven-checker's built-in HTTP
+ * client.
  *
  * The parser allocates nothing and does not copy the body. Its running time is linear in the input, and its
  * result does not depend on how the input is split. The caller limits the total size of the response.
@@ -13,12 +14,12 @@
 
 /* The last three events are final: every later call returns the same event and consumes nothing. */
 enum http_event {
-        HTTP_NEED_MORE,    /* all input was consumed, and the response is incomplete */
-        HTTP_HEADERS_DONE, /* the header section of the final response has ended; `status` is valid */
-        HTTP_BODY_PART,    /* a part of the body, without chunk framing */
+        HTTP_NEED_MORE,    /* All input was consumed, and the response is incomplete. */
+        HTTP_HEADERS_DONE, /* The headers of the final response have ended, and `status` is valid. */
+        HTTP_BODY_PART,    /* A part of the body, without chunk framing. */
         HTTP_COMPLETE,
-        HTTP_UNUSUAL,  /* clients disagree about such a response; a full HTTP client must decide */
-        HTTP_MALFORMED /* `error` says why */
+        HTTP_UNUSUAL,  /* The response is ambiguous and must be left to a full HTTP client. */
+        HTTP_MALFORMED /* `error` has the reason. */
 };
 
 struct http_bytes {
@@ -28,20 +29,21 @@ struct http_bytes {
 
 struct http_response {
         int status;
-        const char *error; /* a static string, set with HTTP_MALFORMED */
+        const char *error; /* A static string, set with HTTP_MALFORMED. */
 
         /* The remaining members are private. */
-        uint64_t length; /* the number being parsed, then the bytes left in the body or chunk */
+        uint64_t length; /* The number being parsed, then the bytes left in the body or chunk. */
         uint8_t state;
-        uint8_t after_lf; /* the state that follows the LF of a CRLF */
-        uint8_t field;    /* the header field being parsed */
+        uint8_t after_lf; /* The state that follows the LF of a CRLF. */
+        uint8_t field;    /* The header field being parsed. */
         uint8_t word_size;
-        char word[18]; /* the start of a field name or transfer coding, in lower case */
+        char word[18]; /* The start of a field name or transfer coding, in lower case. */
         bool head_request, has_length, has_coding, chunked, in_trailers;
-        bool has_digit, has_space; /* in the current number or word */
+        bool has_digit, has_space; /* Seen in the current number or word. */
 };
 
-/* `head_request`: the request method was HEAD, so the response has no body. */
+/* Initializes the parser. `head_request` means that the request method was HEAD, so the response has no
+ * body. */
 void http_response_init(struct http_response *r, bool head_request);
 
 /* Consumes `input` up to the next event. With HTTP_BODY_PART, `ret_body` is a non-empty part of the input.
@@ -49,5 +51,5 @@ void http_response_init(struct http_response *r, bool head_request);
 enum http_event http_response_parse(struct http_response *r, struct http_bytes *input,
                                     struct http_bytes *ret_body);
 
-/* Whether the response is complete if the server closes the connection now. */
+/* Returns true if the response would be complete if the server closed the connection at this point. */
 bool http_response_complete_at_eof(const struct http_response *r);

@@ -1,3 +1,4 @@
+/* The URL parser of haven-checker's built-in HTTP client (web.c). */
 #include "monitor/kinds/http_url.h"
 
 #include <string.h>

@@ -1,8 +1,10 @@
-/* icmp.c - echo requests of all icmp checks over one socket for each family.
+/* The `icmp` check type of haven-checker. All checks send their echo requests through one socket per address
+ * family.
  *
- * Requests of one turn of the loop leave together, replies are read together, so that tens of thousands in a
- * second cost few system calls. A reply counts when it comes from whom was asked and carries the probe's
- * secret: neither a late one nor one meant for another program is taken for it. */
+ * The requests of one event loop iteration are sent as a batch, and replies are read in batches, so that tens
+ * of thousands of pings per second need few system calls. A reply counts only if it comes from the target
+ * address and carries the probe's random secret. Late replies and replies to other programs are therefore
+ * ignored. */
 #include "base/duration.h"
 #include "base/poll.h"
 #include "monitor/icmp_socket.h"
@@ -18,12 +20,13 @@
 #include <unistd.h>
 
 #define BATCH       64
-#define BATCHES_MAX 16   /* read in one turn: checks of other kinds get theirs */
-#define HEARD_SIZE  128  /* of a reply: an IP header of up to 60 bytes, and the echo */
-#define DATA_MAX    8192 /* the largest `size` of a check */
+#define BATCHES_MAX 16   /* Batches read per event loop iteration, to be fair to other checks. */
+#define HEARD_SIZE  128  /* Buffer for a reply: an IP header of up to 60 bytes, and struct echo. */
+#define DATA_MAX    8192 /* The largest `size` setting of a check. */
 #define PACKETS_MAX 20
 
-/* An echo and its data as far as it tells anything; zeros follow. ICMPv6's checksum is the kernel's. */
+/* The ICMP echo header and the start of the payload. The rest of the payload is zeros. The kernel computes
+ * the checksum for ICMPv6. */
 struct echo {
         uint8_t type;
         uint8_t code;
@@ -31,7 +34,7 @@ struct echo {
         uint16_t id;
         uint16_t sequence;
         uint32_t slot;
-        uint32_t number; /* which of the probe's packets */
+        uint32_t number; /* Index of the packet within the probe. */
         uint64_t secret;
 };
 #define TOKEN_SIZE 16
@@ -40,9 +43,9 @@ _Static_assert(sizeof(struct echo) == 8 + TOKEN_SIZE, "as it is on the wire");
 struct icmp_room;
 struct probe;
 
-/* By what its packets say they belong to. */
+/* Maps the `slot` number in a reply to its probe. */
 struct slot {
-        struct probe *probe; /* NULL: free */
+        struct probe *probe; /* NULL if the slot is free. */
 };
 
 struct probe {
@@ -50,32 +53,34 @@ struct probe {
         const struct config_check *check;
         uint32_t slot;
         uint64_t secret;
-        int sent; /* or on their way */
+        int sent; /* Number of requests sent. */
         int back;
-        uint32_t back_bits; /* which: a reply may come twice */
+        uint32_t back_bits; /* One bit per answered request, because a reply can be duplicated. */
         span rtt_sum;
         instant sent_at[PACKETS_MAX];
-        uv_timer_t *pace; /* between packets; NULL: there is one only */
+        uv_timer_t *pace; /* Spaces the packets apart. NULL if there is only one packet. */
         bool queued;
         struct probe *next;
         probe_done_fn *on_done;
         void *user;
 };
 
+/* The ICMP socket of one address family. */
 struct door {
         uv_poll_t poll;
         struct icmp_room *icmp;
-        int fd; /* or a negative errno */
+        int fd; /* The socket, or a negative errno. */
         int family;
         bool raw;
-        bool full;                   /* the socket takes no more now */
-        struct probe *first, **last; /* who has a packet to send */
+        bool full;                   /* The socket's send buffer is full. */
+        struct probe *first, **last; /* Queue of probes that have a packet to send. */
 };
 
+/* The state that all icmp checks share. */
 struct icmp_room {
         struct door v4, v6;
         uv_prepare_t flush;
-        int handles; /* open ones; free with the last */
+        int handles; /* Open libuv handles. The struct is freed with the last one. */
         uint16_t id;
         struct slot *slot;
         uint32_t slot_count;
@@ -210,7 +215,7 @@ static void on_pace(uv_timer_t *timer)
                 queue(p);
 }
 
-/* --- sending --- */
+/* --- Sending --- */
 
 struct outgoing {
         struct mmsghdr header[BATCH];
@@ -223,7 +228,7 @@ struct outgoing {
         } control[BATCH];
 };
 
-/* From which of this node's addresses: IP_PKTINFO, RFC 3542. */
+/* Sets the source address of a packet with IP_PKTINFO or IPV6_PKTINFO (RFC 3542). */
 static void set_source(struct msghdr *m, void *bytes, const struct ip *source)
 {
         struct in_pktinfo v4 = {0};
@@ -264,7 +269,7 @@ static void write_packet(struct outgoing *o, int i, const struct probe *p)
                 set_source(m, o->control[i].bytes, &p->check->source);
 }
 
-/* Who is first in the queue, and is not any more. */
+/* Removes the first probe from the send queue and returns it. */
 static struct probe *take_head(struct door *door)
 {
         struct probe *p = door->first;
@@ -293,7 +298,7 @@ static void head_failed(struct door *door, int error)
         probe_over(take_head(door), &e);
 }
 
-/* False when the socket takes no more now. */
+/* Sends one batch from the queue. Returns false if the socket's buffer is full. */
 static bool send_batch(struct door *door)
 {
         static struct outgoing o;
@@ -306,7 +311,8 @@ static bool send_batch(struct door *door)
         if (sent == -1 && (errno == EAGAIN || errno == ENOBUFS))
                 return false;
         if (sent == -1) {
-                head_failed(door, errno); /* of the first alone; the others are tried again */
+                /* The error concerns only the first packet; the others are retried. */
+                head_failed(door, errno);
                 return true;
         }
         while (sent-- > 0)
@@ -334,7 +340,7 @@ static void on_flush(uv_prepare_t *prepare)
         door_flush(&icmp->v6);
 }
 
-/* --- hearing --- */
+/* --- Receiving --- */
 
 static void take_echo(struct icmp_room *icmp, const struct echo *echo, const struct ip *from, instant now)
 {
@@ -353,21 +359,22 @@ static void take_echo(struct icmp_room *icmp, const struct echo *echo, const str
         probe_over(p, &e);
 }
 
-/* The echo reply in a packet; false if it is none. */
+/* Extracts the echo reply from a packet. Returns false if the packet is not one. */
 static bool find_echo(const struct door *door, const uint8_t *bytes, size_t n, struct echo *ret_echo)
 {
         uint8_t wanted = door->family == AF_INET6 ? ICMP6_ECHO_REPLY : ICMP_ECHOREPLY;
         size_t skip = 0;
 
         if (door->raw && door->family == AF_INET)
-                skip = n > 0 ? (size_t)(bytes[0] & 0x0f) * 4 : 0; /* RFC 791: header length in words */
+                /* IPv4 header length in 32-bit words (RFC 791). */
+                skip = n > 0 ? (size_t)(bytes[0] & 0x0f) * 4 : 0;
         if (n < skip + sizeof(*ret_echo))
                 return false;
         memcpy(ret_echo, bytes + skip, sizeof(*ret_echo));
         return ret_echo->type == wanted && ret_echo->code == 0;
 }
 
-/* False when there is no more. */
+/* Receives one batch of replies. Returns false if there are no more. */
 static bool hear_batch(struct door *door)
 {
         static struct mmsghdr header[BATCH];
@@ -388,7 +395,8 @@ static bool hear_batch(struct door *door)
         }
         count = recvmmsg(door->fd, header, BATCH, MSG_DONTWAIT, NULL);
         if (count == -1)
-                return errno != EAGAIN; /* else a pending ICMP error, now read off */
+                /* Any other errno is a pending ICMP error, which the call has cleared. */
+                return errno != EAGAIN;
         now = instant_now();
         for (int i = 0; i < count; i++) {
                 ip_from_sockaddr((struct sockaddr *)&from[i], &ip);
@@ -412,7 +420,7 @@ static void on_socket(uv_poll_t *poll, int status, int events)
                 ;
 }
 
-/* --- the door of the kind --- */
+/* --- The probe_kind interface --- */
 
 static int begin(void *shared, const struct probe_house *house, const struct config_check *check,
                  probe_done_fn *on_done, void *user, struct probe **ret_probe)
@@ -438,7 +446,8 @@ static int begin(void *shared, const struct probe_house *house, const struct con
                 return r;
         }
         if (check->icmp.packets > 1) {
-                /* the last leaves at half of the time, so that it has the other half to come back */
+                /* Send all packets in the first half of the timeout, which leaves the second half for the
+                 * replies. */
                 int64_t pace = span_to_ms(check->timeout) / (2 * check->icmp.packets) + 1;
 
                 p->pace = calloc(1, sizeof(*p->pace));

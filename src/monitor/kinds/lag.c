@@ -1,3 +1,4 @@
+/* Encodes and decodes the replication lag query, for both haven-checker and haven-mirror. */
 #include "monitor/kinds/lag.h"
 
 #include "base/text.h"
@@ -7,15 +8,15 @@
 #include <stdio.h>
 #include <string.h>
 
-#define WORD 8 /* of a copy, with its end */
+#define WORD 8 /* Buffer size for a name in `copies`. */
 
-/* as long as a greeting's (mirror/wire.c), and without an end */
+/* As long as the magic of a greeting (mirror/wire.c), and not NUL-terminated. */
 static const uint8_t magic[16] = "haven mirror ?\r\n";
 
 static const char *const copies[LAG_COPIES] = {
         [LAG_OWNER] = "owner", [LAG_COPY] = "copy", [LAG_NEW] = "new", [LAG_NONE] = "none"};
 
-/* "/srv//www/" is "/srv/www", as it is to the configuration. */
+/* The path is normalized as in the configuration, so "/srv//www/" has the same ID as "/srv/www". */
 uint32_t lag_id(const char *path)
 {
         char text[1024] = "lag ";

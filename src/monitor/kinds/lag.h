@@ -1,36 +1,39 @@
-/* lag.h - what `check mirror` and a haven-mirror say to each other: how far a copy is behind. One question, one line.
+/* The protocol by which a `mirror` check asks haven-mirror how far its replica lags. The check sends one
+ * request and receives one line.
  *
- * In clear, for a check has no key, and whoever looks may be no node: it tells numbers, and no name of a file. */
+ * The exchange is not encrypted, because a check has no cluster key and may run on a machine that is not a
+ * node. The response therefore contains only numbers, and no file names. */
 #pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
-#define LAG_QUESTION                                                                                         \
-        100 /* bytes: a greeting between mirrors has as many (mirror/wire.h), and they share a port */
-#define LAG_LINE 160 /* of the answer, with its end */
+/* Size of a request in bytes. It equals the size of the greeting between mirrors (mirror/wire.h), which use
+ * the same port. */
+#define LAG_QUESTION 100
+#define LAG_LINE     160 /* Buffer size for the response, including the terminator. */
 
 enum lag_copy {
-        LAG_OWNER, /* here it is written */
+        LAG_OWNER, /* The primary, where the directory is written. */
         LAG_COPY,
-        LAG_NEW,  /* a copy that has not had everything since its process began */
-        LAG_NONE, /* there is no whole one yet, or something else where it was */
+        LAG_NEW,  /* A replica that has not been up to date since its process started. */
+        LAG_NONE, /* There is no complete replica yet, or something else has replaced it. */
 };
 #define LAG_COPIES (LAG_NONE + 1)
 
 struct lag {
         enum lag_copy copy;
-        uint64_t missing;  /* files that the owner has told of */
-        int64_t behind_ms; /* since it had everything, or since its process began */
-        int64_t silent_ms; /* since the owner was heard; 0 where nobody is the owner */
+        uint64_t missing;  /* Files that the primary has announced but that have not arrived. */
+        int64_t behind_ms; /* Time since the replica was up to date, or since its process started. */
+        int64_t silent_ms; /* Time since the primary was last heard, or 0 if there is no primary. */
 };
 
-/* What a question about this directory is addressed to. */
+/* Returns the ID that identifies the mirrored directory `path` in a request. */
 uint32_t lag_id(const char *path);
 void lag_question_write(const char *path, uint8_t question[static LAG_QUESTION]);
 bool lag_is_question(const uint8_t question[static LAG_QUESTION]);
-/* One line with its newline; returns its length. */
+/* Writes the response as one line with a newline, and returns its length. */
 size_t lag_write(const struct lag *l, char line[static LAG_LINE]);
-/* False: it is no such line. What a later release adds at its end is passed over. */
+/* Parses a response. Returns false if it is invalid. Fields that a newer release appends are ignored. */
 bool lag_read(const char *line, struct lag *ret);

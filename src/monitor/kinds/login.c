@@ -1,5 +1,6 @@
-/* login.c - ftp, smtp, imap, pop3 and ldap by libcurl: a session, a login where wanted, one harmless
- * command, and the proper end of it. */
+/* The `ftp`, `smtp`, `imap`, `pop3` and `ldap` check types of haven-checker, implemented with libcurl. A
+ * probe opens a session, logs in if a user is configured, sends one harmless command and closes the session
+ * cleanly. */
 #include "monitor/kinds/curl_loop.h"
 #include "monitor/kinds/pattern.h"
 
@@ -16,7 +17,7 @@
 #define FILE_MAX   ((size_t)64 * 1024)
 #define NUDGE_MS   20
 
-/* Of urls; with an s behind it, protected from the first byte. */
+/* URL schemes. Appending "s" selects TLS from the first byte. */
 static const char *const schemes[CHECK_KINDS] = {[CHECK_FTP] = "ftp",
                                                  [CHECK_SMTP] = "smtp",
                                                  [CHECK_IMAP] = "imap",
@@ -31,20 +32,21 @@ struct probe {
         const struct config_check *check;
         CURL *easy;
         struct curl_slist *ends;
-        uv_timer_t *nudge;     /* NULL: it needs none */
-        size_t bytes;          /* of the answer */
-        bool greeted;          /* the first line was "+OK" (pop3) */
-        enum fallback offered; /* by the server, beside a challenge-response mechanism */
+        uv_timer_t *nudge;     /* NULL unless needs_nudge() is true. */
+        size_t bytes;          /* Size of the response so far. */
+        bool greeted;          /* The first line was "+OK" (POP3). */
+        enum fallback offered; /* Offered by the server alongside a challenge-response mechanism. */
         enum fallback used;
-        char refusal[200]; /* the server's own words; empty: none */
-        char *file;        /* ftp: what was fetched, up to FILE_MAX; NULL: nothing, or none is wanted */
+        char refusal[200]; /* The server's latest error line, or empty. */
+        char *file;        /* The first FILE_MAX bytes of the FTP file, or NULL if nothing was fetched. */
         size_t file_bytes;
         char error[CURL_ERROR_SIZE];
         probe_done_fn *on_done;
         void *user;
 };
 
-/* Whether a second connection shall go on with the TLS session of the first: vsftpd refuses it otherwise. */
+/* Returns true if the probe opens an FTP data connection with TLS. That connection must resume the TLS
+ * session of the control connection, or vsftpd refuses it. */
 static bool has_data_in_tls(const struct config_check *c)
 {
         return c->kind == CHECK_FTP && c->login.path != NULL && c->login.tls != LOGIN_TLS_NONE;
@@ -59,12 +61,13 @@ static void on_nudge(uv_timer_t *timer)
 {
         const struct probe *p = timer->data;
 
-        curl_loop_nudge(p->loop); /* may end it */
+        curl_loop_nudge(p->loop); /* This may end the probe. */
 }
 
-/* Where libcurl does not notice that it could go on (seen with 7.88): what came in one TLS record with what
- * was waited for lies in OpenSSL's buffer while it waits for the socket, and of ldap an answer that is not
- * there at once is never looked for. */
+/* Returns true if libcurl must be polled, because it can miss that it is able to continue (seen with 7.88).
+ * With FTP over TLS, data that arrived in the same TLS record as an earlier reply stays in OpenSSL's buffer
+ * while libcurl waits for the socket. With LDAP, libcurl never checks again for a response that was not
+ * available at once. */
 static bool needs_nudge(const struct config_check *c)
 {
         return c->kind == CHECK_LDAP || has_data_in_tls(c);
@@ -96,7 +99,7 @@ static void probe_free(struct probe *p)
         free(p);
 }
 
-/* What an FTP server gave, to its end or up to FILE_MAX. */
+/* Evaluates the file that was fetched by FTP, or its first FILE_MAX bytes. */
 static void judge_file(const struct probe *p, struct ending *e)
 {
         const char *expect = p->check->login.expect;
@@ -111,12 +114,12 @@ static void judge_file(const struct probe *p, struct ending *e)
                    expect);
 }
 
-/* --- how it logs in --- */
+/* --- Login mechanisms --- */
 
-/* libcurl tries only the strongest mechanism that a server offers. A server that stores password hashes rejects
- * CRAM-MD5, but accepts PLAIN or LOGIN. A check keeps the mechanism that has worked, because a failed login in every
- * interval can get this node locked out. */
-static void *fallback_checks[FALLBACKS]; /* tsearch(3), by address */
+/* libcurl tries only the strongest mechanism that a server offers. A server that stores password hashes
+ * rejects CRAM-MD5, but accepts PLAIN or LOGIN. A check remembers the mechanism that has worked, because a
+ * failed login in every interval can get this node locked out. */
+static void *fallback_checks[FALLBACKS]; /* tsearch(3) trees, keyed by the check's address. */
 
 static int compare(const void *a, const void *b)
 {
@@ -147,7 +150,9 @@ static bool names_mechanism(const char *line, const char *name)
         return false;
 }
 
-/* "250-AUTH CRAM-MD5 LOGIN", "* CAPABILITY IMAP4rev1 AUTH=PLAIN AUTH=CRAM-MD5", "SASL PLAIN SCRAM-SHA-1" */
+/* Returns the fallback mechanism that a capability line offers alongside a challenge-response mechanism.
+ * Examples of such lines are "250-AUTH CRAM-MD5 LOGIN", "* CAPABILITY IMAP4rev1 AUTH=PLAIN AUTH=CRAM-MD5" and
+ * "SASL PLAIN SCRAM-SHA-1". */
 static enum fallback offered_fallback(const char *line)
 {
         if ((strstr(line, "AUTH") == NULL && strstr(line, "SASL") == NULL) ||
@@ -158,9 +163,10 @@ static enum fallback offered_fallback(const char *line)
         return names_mechanism(line, "LOGIN") ? FALLBACK_LOGIN : FALLBACK_NONE;
 }
 
-/* --- what the server says --- */
+/* --- Server responses --- */
 
-/* "-ERR busy", "421 too many connections", "A002 NO login failed" */
+/* Returns true for an error line, such as "-ERR busy", "421 too many connections" or "A002 NO login
+ * failed". */
 static bool is_refusal(const char *line)
 {
         const char *word = strchr(line, ' ');
@@ -171,7 +177,8 @@ static bool is_refusal(const char *line)
                                  strncmp(word, " BYE ", 5) == 0));
 }
 
-/* What is answered is none of our business, only that it ends, and how it refuses. */
+/* Receives the server's responses. Limits their total size, and records only the greeting, errors and the
+ * offered login mechanisms. */
 static size_t on_bytes(char *bytes, size_t size, size_t n, void *user)
 {
         struct probe *p = user;
@@ -199,11 +206,13 @@ static void judge(struct probe *p, CURLcode code, struct ending *e)
         else if (code == CURLE_LDAP_CANNOT_BIND)
                 e->reason = REASON_DENIED;
         else if (code == CURLE_LDAP_SEARCH_FAILED)
-                e->reason = REASON_MISMATCH; /* "No such object": its words are said */
+                /* The message keeps the server's text, such as "No such object". */
+                e->reason = REASON_MISMATCH;
         else if (code == CURLE_OK && kind == CHECK_LDAP && p->bytes == 0)
                 e->reason = REASON_MISSING;
         else if (kind == CHECK_POP3 && code == CURLE_WEIRD_SERVER_REPLY && p->greeted)
-                *e = (struct ending){.reason = REASON_WORKS}; /* it knows no CAPA (RFC 1939), and is alive */
+                /* The server lacks CAPA, which RFC 1939 does not require, but is running. */
+                *e = (struct ending){.reason = REASON_WORKS};
         else if (p->check->login.path != NULL && (code == CURLE_OK || p->file_bytes == FILE_MAX))
                 judge_file(p, e);
         else if (code == CURLE_WRITE_ERROR)
@@ -222,7 +231,7 @@ static void on_over(void *user, CURL *easy, CURLcode code)
         if (code == CURLE_LOGIN_DENIED && p->offered != FALLBACK_NONE && p->used == FALLBACK_NONE) {
                 use_fallback(p, p->offered);
                 if (curl_loop_begin(p->loop, easy, on_over, p) == 0)
-                        return; /* in what is left of its time */
+                        return; /* Retry within the remaining timeout. */
         }
         if (code == CURLE_OK && p->used != FALLBACK_NONE)
                 tsearch(p->check, &fallback_checks[p->used], compare);
@@ -233,7 +242,8 @@ static void on_over(void *user, CURL *easy, CURLcode code)
         on_done(look, &ending);
 }
 
-/* Of a file its beginning; exactly full is enough, too: the next byte may never come. */
+/* Keeps the beginning of an FTP file. Stops as soon as the buffer is exactly full, because the next byte
+ * might never arrive. */
 static size_t on_file(char *bytes, size_t size, size_t n, void *user)
 {
         struct probe *p = user;
@@ -249,13 +259,15 @@ static size_t on_file(char *bytes, size_t size, size_t n, void *user)
         return p->file_bytes == FILE_MAX ? 0 : n;
 }
 
-/* What of the url is text of the user's: the name of an entry, or of a file. */
+/* Returns the part of the URL that the user has configured as free text (an LDAP entry or a file name), or
+ * NULL. */
 static const char *place_of(const struct config_check *c)
 {
         return c->kind == CHECK_LDAP ? c->login.base : c->kind == CHECK_FTP ? c->login.path : NULL;
 }
 
-/* "ldap://127.0.0.1:389/cn=a?1.1?base"; of a name only what may stand in a url as it is. */
+/* Sets a URL such as "ldap://127.0.0.1:389/cn%3Da?objectClass?base". The entry or file name is
+ * percent-encoded. */
 static bool set_url(struct probe *p)
 {
         const struct config_check *c = p->check;
@@ -289,7 +301,7 @@ static void set_command(struct probe *p)
         case CHECK_FTP:
                 if (p->check->login.path == NULL)
                         curl_easy_setopt(e, CURLOPT_NOBODY, 1L);
-                /* the file is asked for by its whole name: "/" in it is the server's business */
+                /* Request the file by its full path, without CWD, and let the server interpret any "/". */
                 curl_easy_setopt(e, CURLOPT_FTP_FILEMETHOD, (long)CURLFTPMETHOD_NOCWD);
                 break;
         case CHECK_SMTP:

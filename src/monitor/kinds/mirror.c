@@ -1,5 +1,5 @@
-/* mirror.c - whether the files that a server has of a mirror are as new as its owner's: asked of the haven-mirror
- * there. */
+/* The `mirror` check type of haven-checker. It asks the haven-mirror process on a server whether its replica
+ * of a mirrored directory is up to date. */
 #include "monitor/kinds/connection.h"
 #include "monitor/kinds/lag.h"
 
@@ -18,8 +18,9 @@ struct probe {
         size_t n;
 };
 
-/* What is missing counts from when all was there; where nothing is known to be missing, an owner that is not heard may
- * have more. */
+/* Evaluates the lag of a replica. If more files are missing than the check permits, the lag is the time since
+ * the replica was up to date. Otherwise it is the time since the primary was last heard, because the primary
+ * may have newer files. */
 static void judge_copy(const struct check_mirror *c, const struct lag *l, struct ending *e)
 {
         bool lacks = l->missing > (uint64_t)c->files;
@@ -33,7 +34,8 @@ static void judge_copy(const struct check_mirror *c, const struct lag *l, struct
                 return;
         }
         e->reason = REASON_LIMIT;
-        duration_readable(span_s(lag.us / 1000000), late); /* or each look would say something new */
+        /* Round to seconds, so that the message changes less often. */
+        duration_readable(span_s(lag.us / 1000000), late);
         duration_readable(c->behind, most);
         if (lacks)
                 ending_say(
@@ -73,7 +75,7 @@ static bool take(struct probe *p, const char *bytes, size_t n, struct ending *e)
 
         memcpy(p->line + p->n, bytes, more);
         p->n += more;
-        if (n == 0 && p->n == 0) { /* who listens there gives such a question to nobody */
+        if (n == 0 && p->n == 0) { /* The listener closes the connection if no mirror has this directory. */
                 e->reason = REASON_MISSING;
                 ending_say(e, "haven on the target host does not mirror %s", p->check->path);
         } else if (n == 0) {
@@ -96,7 +98,7 @@ static bool ask(struct probe *p)
 
 static void on_ready(struct polled *polled, uint32_t events)
 {
-        struct probe *p = (struct probe *)polled; /* its first member */
+        struct probe *p = (struct probe *)polled; /* `polled` is the first member. */
 
         if ((p->connection.connected || ask(p)) && (events & ~(uint32_t)EPOLLOUT) != 0)
                 connection_hear(&p->connection, take);

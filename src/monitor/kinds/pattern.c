@@ -1,3 +1,4 @@
+/* An LRU cache of compiled regular expressions for the checks in haven-checker. */
 #include "monitor/kinds/pattern.h"
 
 #include "base/perl.h"
@@ -11,18 +12,18 @@
 #define PATTERNS_MAX 64
 #define FLAGS        (REG_EXTENDED | REG_NEWLINE)
 
-/* A pattern is tried upon bytes first: so it costs least, and finds what stands in a protocol that is no
- * text. Only where that finds nothing it is tried upon letters, and upon lines that end as they do here. */
+/* A pattern is first matched against the raw bytes, which is cheapest and also works for binary protocols.
+ * Only if that fails is it matched against the text as UTF-8, with CRLF converted to LF. */
 static struct compiled {
-        char *text;        /* NULL: free */
-        struct perl *perl; /* one of Perl's, and nothing below; NULL: an extended one */
+        char *text;        /* The pattern, or NULL if the entry is free. */
+        struct perl *perl; /* Set for a Perl pattern, which uses neither regex_t below. */
         regex_t bytes;
-        regex_t letters; /* the same for UTF-8 */
+        regex_t letters; /* The pattern compiled for UTF-8. */
         enum { NOT_YET, NEVER, READY } has_letters;
-        uint64_t used; /* by `uses` */
+        uint64_t used; /* Value of `uses` at the last use. */
 } compiled[PATTERNS_MAX];
 static uint64_t uses;
-static locale_t utf8; /* 0: not made yet, or this system has none */
+static locale_t utf8; /* 0 if not created yet or not available. */
 
 static void compiled_free(struct compiled *c)
 {
@@ -38,7 +39,8 @@ static void compiled_free(struct compiled *c)
         *c = (struct compiled){0};
 }
 
-/* The compiled one, in place of that which was not used for the longest time. */
+/* Returns the cache entry for a pattern. If there is none, compiles the pattern into the least recently used
+ * entry. Returns NULL on error. */
 static struct compiled *find(const char *text)
 {
         struct compiled *oldest = &compiled[0];
@@ -70,7 +72,7 @@ static bool run(const regex_t *regex, const char *text, size_t n)
         return regexec(regex, text, 1, &part, REG_STARTEND) == 0;
 }
 
-/* Both, compiling and matching, ask the thread's locale what a letter is. */
+/* Matches as UTF-8. Both regcomp() and regexec() take the encoding from the thread's locale. */
 static bool run_letters(struct compiled *c, const char *text, size_t n)
 {
         locale_t before;
@@ -88,8 +90,8 @@ static bool run_letters(struct compiled *c, const char *text, size_t n)
         return matches;
 }
 
-/* Whether there is more in it than one way to read it: letters of several bytes, or lines that end in CRLF.
- */
+/* Returns true if the text has neither multibyte characters nor CRLF, so that a second match as UTF-8 is
+ * unnecessary. */
 static bool is_plain(const char *text, size_t n)
 {
         for (size_t i = 0; i < n; i++)

@@ -1,14 +1,14 @@
-/* pattern.h - regular expressions of checks, compiled once for all checks that have the same.
- *
- * A compiled one is many times as large as the check it belongs to, so the check does not hold it. */
+/* Matches the regular expressions of checks in haven-checker. Checks with the same pattern share one compiled
+ * expression from a cache, because a compiled expression is many times larger than a check. */
 #pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
 
-/* Whether `n` bytes, which a NUL follows, hold a match of the extended expression, read as bytes or as UTF-8;
- * ^ and $ stand for lines, which may end in CRLF. A pattern that cannot be compiled matches nothing: the
- * configuration has tried it. */
+/* Returns true if the `n` bytes contain a match of `pattern`. The bytes must be followed by a NUL. An
+ * extended regular expression is tried on raw bytes and on UTF-8. ^ and $ match at line boundaries, and lines
+ * may end in CRLF. A pattern that cannot be compiled matches nothing; the configuration parser has already
+ * rejected such patterns. */
 bool pattern_matches(const char *pattern, const char *bytes, size_t n);
-/* Frees all that are compiled. */
+/* Frees all compiled patterns. */
 void pattern_forget(void);

@@ -1,3 +1,4 @@
+/* UDP requests with retransmission, for the check types of haven-checker. */
 #include "monitor/kinds/question.h"
 
 #include <assert.h>
@@ -7,13 +8,13 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define AGAIN_FIRST 500 /* ms */
+#define AGAIN_FIRST 500 /* Retransmission intervals in milliseconds. */
 #define AGAIN_MOST  4000
 
 struct question {
         uv_poll_t poll;
         uv_timer_t timer;
-        int handles; /* that are still open */
+        int handles; /* Open libuv handles. */
         int fd;
         uint64_t again_ms;
         struct question_setup setup;
@@ -84,7 +85,8 @@ void question_ask(struct question *q, const void *bytes, size_t n)
         q->n = n;
         q->again_ms = AGAIN_FIRST;
         uv_poll_start(&q->poll, UV_READABLE, on_heard);
-        uv_timer_start(&q->timer, ask, 0, 0); /* an error is told from the loop, as all */
+        /* Send from the event loop, so that errors are also reported from there. */
+        uv_timer_start(&q->timer, ask, 0, 0);
 }
 
 int question_source(const struct question *q, struct ip *ret_ip, uint16_t *ret_port)

@@ -1,5 +1,6 @@
-/* radius.c - a login at a RADIUS server. What is not signed by the secret is passed over, as RFC 2865 3 has
- * it, and told when nothing better has come. */
+/* The `radius` check type of haven-checker, which logs in at a RADIUS server. A response that is not signed
+ * with the shared secret is ignored (RFC 2865 section 3), and is reported only if no valid response arrives
+ * before the timeout. */
 #include "monitor/kinds/question.h"
 #include "monitor/kinds/radius_packet.h"
 

@@ -1,3 +1,4 @@
+/* The RADIUS packet format and its MD5 signatures, for haven-checker's `radius` check type. */
 #include "monitor/kinds/radius_packet.h"
 
 #include <assert.h>
@@ -9,7 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define HEAD 20 /* code, identifier, length, authenticator */
+#define HEAD 20 /* Size of the header: code, identifier, length and authenticator. */
 
 enum code { ACCESS_REQUEST = 1, ACCESS_ACCEPT = 2, ACCESS_REJECT = 3, ACCESS_CHALLENGE = 11 };
 enum attribute {
@@ -25,7 +26,7 @@ struct part {
         size_t n;
 };
 
-/* Of the parts one after the other. */
+/* Computes the MD5 digest of the concatenated parts. */
 static int md5(const struct part *part, size_t count, uint8_t digest[static RADIUS_SIGNATURE])
 {
         EVP_MD_CTX *c = EVP_MD_CTX_new();
@@ -60,7 +61,8 @@ static uint8_t *put_attribute(struct radius_request *r, enum attribute type, con
         return at + 2;
 }
 
-/* RFC 2865 5.2: each 16 bytes are covered by a digest of the secret and the 16 before. */
+/* Adds the User-Password attribute (RFC 2865 5.2). Each 16-byte block is XORed with the digest of the secret
+ * and the previous block. */
 static int put_password(struct radius_request *r, const char *secret, const char *password)
 {
         uint8_t hidden[128] = {0}, cover[RADIUS_SIGNATURE];
@@ -94,7 +96,8 @@ int radius_request_write(struct radius_request *r, const struct check_radius *ch
         r->bytes[1] = r->id;
         memcpy(r->bytes + 4, r->authenticator, RADIUS_SIGNATURE);
         r->n = HEAD;
-        /* the first one, and in every question: servers that are careful refuse others (CVE-2024-3596) */
+        /* Always send Message-Authenticator, and as the first attribute. Servers that guard against
+         * CVE-2024-3596 reject other requests. */
         signature = put_attribute(r, MESSAGE_AUTHENTICATOR, none, sizeof(none));
         put_attribute(r, USER_NAME, check->user, strlen(check->user));
         error = put_password(r, check->secret, password);
@@ -106,9 +109,10 @@ int radius_request_write(struct radius_request *r, const struct check_radius *ch
         return hmac(check->secret, r->bytes, r->n, signature);
 }
 
-/* --- answers --- */
+/* --- Responses --- */
 
-/* RFC 2865 3: the digest of the answer with the question's authenticator in it, and the secret. */
+/* Verifies the Response Authenticator (RFC 2865 section 3). It is the digest of the response, with the
+ * request's authenticator substituted, followed by the secret. */
 static bool is_signed(const struct radius_request *r, const char *secret, const uint8_t *bytes, size_t n)
 {
         uint8_t digest[RADIUS_SIGNATURE];
@@ -120,7 +124,8 @@ static bool is_signed(const struct radius_request *r, const char *secret, const 
         return md5(parts, 4, digest) == 0 && CRYPTO_memcmp(digest, bytes + 4, sizeof(digest)) == 0;
 }
 
-/* Likewise, by what cannot be forged as that can; where there is one, it must be right. */
+/* Verifies the Message-Authenticator at offset `at`. Unlike the Response Authenticator, this HMAC cannot be
+ * forged. The attribute is optional, but must be correct if it is present. */
 static bool is_authenticated(const struct radius_request *r, const char *secret, const uint8_t *bytes,
                              size_t n, size_t at)
 {
@@ -132,7 +137,8 @@ static bool is_authenticated(const struct radius_request *r, const char *secret,
         return hmac(secret, copy, n, digest) == 0 && CRYPTO_memcmp(digest, bytes + at, sizeof(digest)) == 0;
 }
 
-/* False: they do not fill the packet, each by its length. */
+/* Parses the attributes. Returns false if their lengths do not add up to the packet's length, or if a
+ * Message-Authenticator is wrong. */
 static bool read_attributes(const struct radius_request *r, const char *secret, const uint8_t *bytes,
                             size_t n, char said[static RADIUS_SAID])
 {

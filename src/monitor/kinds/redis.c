@@ -1,5 +1,5 @@
-/* redis.c - PING to a Redis server, after AUTH where it has a password (its RESP protocol, version 2).
- */
+/* The `redis` check type of haven-checker, without TLS. It sends PING, preceded by AUTH if a password is
+ * configured (protocol RESP2). */
 #include "monitor/kinds/connection.h"
 #include "monitor/kinds/redis_answer.h"
 
@@ -31,7 +31,7 @@ static bool ask(struct probe *p)
 
 static void on_ready(struct polled *polled, uint32_t events)
 {
-        struct probe *p = (struct probe *)polled; /* its first member */
+        struct probe *p = (struct probe *)polled; /* `polled` is the first member. */
 
         if ((p->connection.connected || ask(p)) && (events & ~(uint32_t)EPOLLOUT) != 0)
                 connection_hear(&p->connection, take);
@@ -57,7 +57,7 @@ static int begin(void *shared, const struct probe_house *house, const struct con
         return 0;
 }
 
-/* With TLS it is redis_tls.c's. */
+/* Checks with TLS are left to redis_tls.c. */
 static bool suits(const struct config_check *check)
 {
         return check->login.tls == LOGIN_TLS_NONE;

@@ -1,3 +1,4 @@
+/* The Redis protocol code that redis.c and redis_tls.c share in haven-checker. */
 #include "monitor/kinds/redis_answer.h"
 
 #include <stdio.h>
@@ -10,7 +11,7 @@ static bool decide(struct ending *e, enum reason reason, const char *said)
         return true;
 }
 
-/* One line without its end. */
+/* Evaluates one response line without its CRLF. Returns true if the line decides the result. */
 static bool on_line(struct redis_answer *a, const char *line, struct ending *e)
 {
         if (a->login && strcmp(line, "+OK") == 0) {

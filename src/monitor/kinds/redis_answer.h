@@ -1,6 +1,6 @@
-/* redis_answer.h - asks a Redis server to PING, after AUTH where there is a password, and reads its answer
- * (its RESP protocol, version 2: https://redis.io/docs/reference/protocol-spec/). No socket, no allocation.
- */
+/* Encodes the request of a `redis` check (an optional AUTH, then PING) and parses the response. The protocol
+ * is RESP2: https://redis.io/docs/reference/protocol-spec/. These functions do no I/O and allocate
+ * nothing. */
 #pragma once
 
 #include "monitor/probe.h"
@@ -8,18 +8,19 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#define REDIS_LINE_MAX 512 /* ours are seldom longer than 80 */
+#define REDIS_LINE_MAX 512 /* The expected responses are rarely longer than 80 bytes. */
 
-#define REDIS_REQUEST_MAX 1024 /* user and password have 127 bytes at most */
+#define REDIS_REQUEST_MAX 1024 /* The user name and the password have at most 127 bytes each. */
 
-/* Bytes written. */
+/* Writes the request and returns its length. */
 size_t redis_request_write(const struct check_login *login, char text[static REDIS_REQUEST_MAX]);
 
 struct redis_answer {
-        bool login; /* an answer to AUTH comes first */
+        bool login; /* The response to AUTH is still expected. */
         char line[REDIS_LINE_MAX];
         size_t n;
 };
 
-/* Takes what came. True: it is decided, and how; nothing more is to be read. */
+/* Parses the next bytes of the response. Returns true when the result is in `ret_ending`; nothing more needs
+ * to be read then. */
 bool redis_answer_read(struct redis_answer *a, const char *bytes, size_t n, struct ending *ret_ending);

@@ -1,11 +1,12 @@
-/* redis_tls.c - what redis.c asks a Redis server, within TLS. */
+/* The `redis` check type of haven-checker, over TLS. It sends the same request as redis.c. */
 #include "monitor/kinds/tls_session.h"
 
 #include <errno.h>
 #include <openssl/err.h>
 
-/* By TLS 1.3 a server looks at our certificate after the session stands for us, and what it says then may get
- * lost with the connection. */
+/* Returns true if the server has probably closed the connection for lack of a client certificate. In TLS 1.3,
+ * the server verifies the client after the client has finished its handshake, and the server's alert can be
+ * lost when the connection closes. */
 static bool wants_certificate(const struct probe *p, int error)
 {
         return p->check->login.certificate == NULL &&
@@ -62,7 +63,7 @@ static void on_session(struct probe *p)
                 }
         }
         p->answer.login = login->password != NULL;
-        /* so little always fits a fresh socket */
+        /* The request is small enough to fit into the buffer of a new socket. */
         int n = SSL_write(p->ssl, request, (int)redis_request_write(login, request));
         if (n <= 0)
                 tls_session_failed(p, SSL_get_error(p->ssl, n));

@@ -1,5 +1,5 @@
-/* sip.c - OPTIONS to a SIP server (RFC 3261 11): what it can do is what every one answers, without a login.
- */
+/* The `sip` check type of haven-checker. It sends an OPTIONS request (RFC 3261 section 11), which every SIP
+ * server answers without a login. */
 #include "monitor/kinds/question.h"
 #include "monitor/kinds/sip_answer.h"
 #include "monitor/kinds/status.h"
@@ -12,24 +12,25 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define REQUEST_MAX 2048 /* the uri has 255 bytes at most, and stands in it four times */
+#define REQUEST_MAX 2048 /* The URI has at most 255 bytes, and occurs four times. */
 
 struct probe {
         const struct config_check *check;
         char branch[SIP_BRANCH];
         probe_done_fn *on_done;
         void *user;
-        struct question *question; /* by UDP */
-        uv_poll_t poll;            /* by TCP */
+        struct question *question; /* Used with UDP. */
+        uv_poll_t poll;            /* Used with TCP. */
         int fd;
         bool connected;
         size_t n;
         char bytes[SIP_HEAD_MAX];
 };
 
-/* --- what is said --- */
+/* --- The request --- */
 
-/* The branch begins with what says that it is unlike all others (RFC 3261 8.1.1.7). */
+/* Chooses a random branch parameter. Its prefix is the magic cookie that marks it as unique (RFC 3261
+ * 8.1.1.7). */
 static int choose_branch(struct probe *p)
 {
         uint64_t random;
@@ -40,7 +41,8 @@ static int choose_branch(struct probe *p)
         return 0;
 }
 
-/* With rport, so that the answer comes back to where this came from (RFC 3581). */
+/* Writes the request and returns its length. The rport parameter makes the server reply to the request's
+ * source port (RFC 3581). */
 static size_t write_request(const struct probe *p, const struct ip *from, uint16_t port,
                             char text[static REQUEST_MAX])
 {
@@ -71,9 +73,9 @@ static size_t write_request(const struct probe *p, const struct ip *from, uint16
                                 p->branch, uri);
 }
 
-/* --- what is heard --- */
+/* --- The response --- */
 
-/* Not what answers somebody else, nor that an answer will come. */
+/* Evaluates a response. Returns false for a provisional response, or for a response to another request. */
 static bool judge(const struct probe *p, const struct sip_answer *a, struct ending *e)
 {
         if (!a->ours || a->status < 200)
@@ -136,7 +138,7 @@ static void over_by_errno(struct probe *p, int error, bool connected)
         over(p, &(struct ending){.reason = reason_from_errno(error, connected), .detail = error});
 }
 
-/* One answer after the other. True: it is decided. */
+/* Parses the responses that have arrived over TCP. Returns true if one of them decides the result. */
 static bool read_stream(struct probe *p, struct ending *e)
 {
         struct sip_answer a;
@@ -147,7 +149,8 @@ static bool read_stream(struct probe *p, struct ending *e)
                         return false;
                 if (r == 0 && judge(p, &a, e))
                         return true;
-                if (r < 0 || a.size > p->n) { /* a body with an answer that is none yet */
+                /* A skipped response must not have a body that is still incomplete. */
+                if (r < 0 || a.size > p->n) {
                         bad(e);
                         return true;
                 }
@@ -198,7 +201,7 @@ static void on_connected(uv_poll_t *poll, int status, int events)
         uv_poll_start(poll, UV_READABLE, on_stream);
 }
 
-/* --- its life --- */
+/* --- The probe_kind interface --- */
 
 static void cut(struct probe *p, struct ending *ret_ending)
 {

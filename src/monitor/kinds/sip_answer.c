@@ -1,3 +1,4 @@
+/* The SIP response parser of haven-checker's `sip` check type. */
 #include "monitor/kinds/sip_answer.h"
 
 #include <assert.h>
@@ -31,7 +32,8 @@ static bool is_named(struct span_of name, const char *full, const char *compact)
                (compact && name.n == strlen(compact) && strncasecmp(name.at, compact, name.n) == 0);
 }
 
-/* RFC 3261 8.1.1.7: the parameter tells transactions apart. */
+/* Returns true if the first entry of a Via header has this branch parameter, which identifies the transaction
+ * (RFC 3261 8.1.1.7). */
 static bool has_branch(struct span_of via, const char *branch)
 {
         size_t n = strlen(branch);
@@ -39,7 +41,7 @@ static bool has_branch(struct span_of via, const char *branch)
         for (size_t i = 0; i < via.n; i++) {
                 struct span_of p;
                 if (via.at[i] == ',')
-                        return false; /* the next hop's */
+                        return false; /* The entry of the next hop begins here. */
                 if (via.at[i] != ';')
                         continue;
                 p = trimmed(via.at + i + 1, via.n - i - 1);
@@ -69,7 +71,7 @@ static bool read_status(const char *line, size_t n, struct sip_answer *a)
         return true;
 }
 
-/* What of the head has been seen. */
+/* The results from the headers parsed so far. */
 struct seen {
         bool via, ours, options;
         size_t body;
@@ -95,7 +97,7 @@ static bool read_field(const char *line, size_t n, const char *branch, struct se
         const char *colon = memchr(line, ':', n);
 
         if (n > 0 && (line[0] == ' ' || line[0] == '\t'))
-                return true; /* the line before goes on */
+                return true; /* A continuation of the previous line. */
         if (!colon)
                 return false;
         struct span_of name = trimmed(line, (size_t)(colon - line));
@@ -127,7 +129,7 @@ int sip_answer_read(const char *bytes, size_t n, const char *branch, struct sip_
                 return n < SIP_HEAD_MAX ? -EAGAIN : -EBADMSG;
         while (line < head_end + 2) {
                 const char *line_end = memmem(line, (size_t)(head_end + 2 - line), "\r\n", 2);
-                assert(line_end); /* the head ends with one */
+                assert(line_end); /* The headers end with CRLF. */
                 size_t size = (size_t)(line_end - line);
                 if (line == bytes ? !read_status(line, size, &a) : !read_field(line, size, branch, &seen))
                         return -EBADMSG;

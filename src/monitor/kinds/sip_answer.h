@@ -1,18 +1,19 @@
-/* sip_answer.h - reads the head of what a SIP server answers (RFC 3261 7.2). No socket, no allocation. */
+/* Parses the status line and headers of a SIP response (RFC 3261 7.2). These functions do no I/O and allocate
+ * nothing. */
 #pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
 
-#define SIP_HEAD_MAX 4096 /* an answer to OPTIONS has some hundred */
+#define SIP_HEAD_MAX 4096 /* A response to OPTIONS typically has a few hundred bytes. */
 #define SIP_BRANCH   32
 
 struct sip_answer {
-        int status;      /* 100 to 699 */
-        char phrase[64]; /* the words beside it */
-        bool ours;       /* to the OPTIONS with that branch */
-        size_t size;     /* of it all, body included */
+        int status;      /* 100 to 699. */
+        char phrase[64]; /* The reason phrase. */
+        bool ours;       /* The response belongs to the OPTIONS request with the given branch. */
+        size_t size;     /* Size of the whole response, including the body. */
 };
 
-/* 0; -EAGAIN: its head has not come whole; -EBADMSG: it is no answer of SIP. */
+/* Returns 0, -EAGAIN if the headers are incomplete, or -EBADMSG if the bytes are not a SIP response. */
 int sip_answer_read(const char *bytes, size_t n, const char *branch, struct sip_answer *ret_answer);

@@ -1,4 +1,4 @@
-/* status.h - whether a status code, of HTTP or SIP, is among those that are good. */
+/* Tests whether an HTTP or SIP status code is in the ranges that a check accepts. */
 #pragma once
 
 #include "config/check.h"

@@ -1,4 +1,5 @@
-/* tcp.c - a TCP connection, and where wanted a few bytes each way. */
+/* The `tcp` check type of haven-checker. It opens a connection, and optionally sends a string and matches the
+ * response. */
 #include "monitor/kinds/pattern.h"
 #include "monitor/probe.h"
 
@@ -10,14 +11,14 @@
 #include <unistd.h>
 
 #define HEARD_MAX 4096
-#define SEND_MAX  512 /* of what a check sends */
+#define SEND_MAX  512 /* Maximum size of the data that a check sends. */
 
 struct probe {
         struct polled polled;
         struct poller *poller;
         const struct config_check *check;
         bool connected;
-        char *heard; /* what came so far; NULL: nothing is expected */
+        char *heard; /* The bytes received so far, or NULL if the check has no `expect`. */
         size_t heard_n;
         probe_done_fn *on_done;
         void *user;
@@ -58,8 +59,9 @@ static void over(struct probe *probe, enum reason reason, int detail)
         on_done(user, &ending);
 }
 
-/* Where nobody listens on a local port of the ephemeral range, the kernel may choose that very port as the
- * source, and TCP's simultaneous open connects the socket to itself: a dead service would look up. */
+/* Returns true if the socket is connected to itself. If nothing listens on a local port in the ephemeral
+ * range, the kernel may choose that same port as the source, and TCP's simultaneous open then succeeds. A
+ * stopped service would appear to be up. */
 static bool connected_to_itself(const struct probe *probe)
 {
         struct sockaddr_storage own = {0};
@@ -80,7 +82,8 @@ static int digit_of(char c)
         return at == NULL ? -1 : (int)(at - digits);
 }
 
-/* \r \n \t \\ and \xHH as bytes; any other backslash as it is. Returns how many. */
+/* Converts the escapes \r, \n, \t, \\ and \xHH to bytes, and keeps any other backslash. Returns the number of
+ * bytes. */
 static size_t unescape(const char *text, char bytes[static SEND_MAX])
 {
         size_t n = 0;
@@ -105,10 +108,10 @@ static size_t unescape(const char *text, char bytes[static SEND_MAX])
         return n;
 }
 
-/* False when that ended the probe. */
+/* Processes `n` newly received bytes; 0 means EOF. Returns false if the probe has ended and was freed. */
 static bool take_heard(struct probe *probe, size_t n)
 {
-        /* regexec(3) ends at a NUL, so bytes that are one become blanks */
+        /* regexec(3) stops at a NUL, so replace NUL bytes with spaces. */
         for (size_t i = 0; i < n; i++)
                 if (probe->heard[probe->heard_n + i] == '\0')
                         probe->heard[probe->heard_n + i] = ' ';
@@ -137,7 +140,8 @@ static void hear(struct probe *probe)
         } while (n != -1 && take_heard(probe, (size_t)n));
 }
 
-/* False when that ended the probe. */
+/* Handles the result of connect() and sends the check's string. Returns false if the probe has ended and was
+ * freed. */
 static bool take_connection(struct probe *probe, uint32_t events)
 {
         char bytes[SEND_MAX];
@@ -155,7 +159,8 @@ static bool take_connection(struct probe *probe, uint32_t events)
                 over(probe, REASON_REFUSED, 0);
         else if (text != NULL &&
                  send(probe->polled.fd, bytes, unescape(text, bytes), MSG_NOSIGNAL | MSG_DONTWAIT) == -1)
-                over(probe, reason_from_errno(errno, true), errno); /* so little always fits a fresh socket */
+                /* The string fits into a new socket's buffer, so any error is fatal. */
+                over(probe, reason_from_errno(errno, true), errno);
         else if (probe->check->tcp.expect == NULL)
                 over(probe, REASON_WORKS, 0);
         else
@@ -165,7 +170,7 @@ static bool take_connection(struct probe *probe, uint32_t events)
 
 static void on_ready(struct polled *polled, uint32_t events)
 {
-        struct probe *probe = (struct probe *)polled; /* its first member */
+        struct probe *probe = (struct probe *)polled; /* `polled` is the first member. */
 
         if ((probe->connected || take_connection(probe, events)) && (events & ~(uint32_t)EPOLLOUT) != 0)
                 hear(probe);

@@ -1,4 +1,5 @@
-/* tls.c - a TLS session, and how good its certificate is and for how long. */
+/* The `tls` check type of haven-checker. It performs a TLS handshake, and checks the server's certificate and
+ * its remaining validity. */
 #include "monitor/kinds/tls_session.h"
 
 static void on_session(struct probe *p)

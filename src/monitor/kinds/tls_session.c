@@ -1,3 +1,4 @@
+/* Performs TLS handshakes on haven-checker's event loop, and evaluates server certificates. */
 #include "monitor/kinds/tls_session.h"
 
 #include <errno.h>
@@ -16,7 +17,7 @@ static void on_closed(uv_handle_t *handle)
 static void probe_free(struct probe *p)
 {
         uv_poll_stop(&p->poll);
-        SSL_free(p->ssl); /* leaves the descriptor alone: it was set by SSL_set_fd() */
+        SSL_free(p->ssl); /* This does not close a descriptor that was set with SSL_set_fd(). */
         close(p->fd);
         uv_close((uv_handle_t *)&p->poll, on_closed);
 }
@@ -41,7 +42,7 @@ void tls_session_over(struct probe *p, const struct ending *e)
         on_done(user, e);
 }
 
-/* "in 12 days (2026-12-03)" */
+/* Formats an expiry date as "in 12 days (2026-12-03)". */
 static void say_end(const ASN1_TIME *end, int days, char *text, size_t size)
 {
         struct tm tm = {0};
@@ -148,7 +149,8 @@ static void on_ready(uv_poll_t *poll, int status, int events)
         }
 }
 
-/* The name goes with SNI; without one the certificate is held against the address. */
+/* Creates the SSL object. A name is sent with SNI and verified. Without a name, the certificate is verified
+ * against the IP address. */
 static bool set_up(struct probe *p, SSL_CTX *context, const char *wanted)
 {
         const char *name = wanted != NULL ? wanted : p->check->host;
@@ -162,7 +164,8 @@ static bool set_up(struct probe *p, SSL_CTX *context, const char *wanted)
         return X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(p->ssl), ip_format(&p->check->ip, ip)) == 1;
 }
 
-/* Instead of what the system trusts. 0, or the negative errno of what cannot be read. */
+/* Trusts the certificates in the file `ca` instead of the system's trust store. Returns 0 or a negative
+ * errno. */
 static int trust(struct probe *p, const char *ca)
 {
         X509_STORE *store;
@@ -181,7 +184,7 @@ static int trust(struct probe *p, const char *ca)
         return good ? 0 : -EINVAL;
 }
 
-/* What a server wants that lets in whom it knows. */
+/* Loads the client certificate, if one is configured. Returns 0 or a negative errno. */
 static int identify(struct probe *p, const struct tls_wish *wish)
 {
         const char *key = wish->key != NULL ? wish->key : wish->certificate;
@@ -231,8 +234,8 @@ int tls_session_begin(SSL_CTX *context, const struct probe_house *house, const s
         return 0;
 }
 
-/* No session is resumed: a resumed one shows no certificate. What the system trusts is read at the first
- * certificate that is verified. */
+/* Session resumption is disabled, because the server sends no certificate in a resumed session. The system's
+ * trust store is read when the first certificate is verified. */
 int tls_session_open(const struct probe_house *house, void **ret_shared)
 {
         SSL_CTX *context = SSL_CTX_new(TLS_client_method());

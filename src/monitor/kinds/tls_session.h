@@ -1,5 +1,5 @@
-/* tls_session.h - a TLS session by OpenSSL, begun without waiting, for kinds that look at its certificate or
- * talk within it. */
+/* A non-blocking TLS client session with OpenSSL, for the check types that inspect the certificate (`tls`) or
+ * communicate over TLS (`redis`). */
 #pragma once
 
 #include "monitor/kinds/redis_answer.h"
@@ -7,7 +7,7 @@
 
 #include <openssl/ssl.h>
 
-/* One look, of any of these kinds. */
+/* One probe of any of these check types. */
 struct probe {
         uv_poll_t poll;
         int fd;
@@ -21,14 +21,16 @@ struct probe {
 };
 
 struct tls_wish {
-        const char
-                *name;  /* asked for, and looked for in the certificate; NULL: the check's host or address */
-        const char *ca; /* file of who may have signed it; NULL: what the system trusts */
-        const char *certificate,
-                *key; /* files of our own; NULL: none. key NULL: it is in the certificate's */
+        /* The name for SNI and certificate verification. If NULL, the check's host or address is used. */
+        const char *name;
+        const char *ca; /* File of trusted CA certificates, or NULL for the system's trust store. */
+        /* Files of the client certificate and its key. `certificate` is NULL if there is none, and `key` is
+         * NULL if the key is in the certificate file. */
+        const char *certificate, *key;
 };
 
-/* The doors of a kind (probe.h); `on_session` comes once the session stands. */
+/* These functions implement struct probe_kind (probe.h). `on_session` is called once the handshake has
+ * finished. */
 int tls_session_begin(SSL_CTX *context, const struct probe_house *house, const struct config_check *check,
                       const struct tls_wish *wish, void (*on_session)(struct probe *p),
                       probe_done_fn *on_done, void *user, struct probe **ret_probe);
@@ -37,10 +39,11 @@ void tls_session_close(void *shared);
 void tls_session_cut(struct probe *p, struct ending *ret_ending);
 bool tls_session_connects(const struct probe *p);
 
-/* The look is over, and the probe gone. */
+/* Frees the probe and reports the result `e`. */
 void tls_session_over(struct probe *p, const struct ending *e);
-/* So it is when OpenSSL gave up with SSL_get_error()'s `error`. */
+/* Like tls_session_over(), for an OpenSSL failure. `error` comes from SSL_get_error(). */
 void tls_session_failed(struct probe *p, int error);
-/* 0: its certificate is as good as it is to be; else `e` says why not, and it ended: `days` are wanted, and
- * where `verify` is set whoever signed it counts, too. What is good is said there as well. */
+/* Evaluates the server's certificate and stores the result in `e`, without ending the probe. The certificate
+ * must remain valid for at least `days` days. If `verify` is set, it must also be trusted and match the name.
+ * On success, the message in `e` gives the expiry date. */
 void tls_session_judge(const struct probe *p, int days, bool verify, struct ending *e);

@@ -1,7 +1,8 @@
-/* trap.c - nobody is asked: others say by mon's traps how they are (trap_read.h), and a look is at what
- * was said last.
+/* The `trap` check type of haven-checker. This check is passive: other programs report their status in mon
+ * trap datagrams (trap_read.h), and a probe only examines the last report.
  *
- * One socket hears for all checks of a port. What was said is kept until the check is gone. */
+ * One socket receives the traps for all checks on a port. The last trap of a check is kept until the check is
+ * stopped. */
 #include "base/duration.h"
 #include "base/poll.h"
 #include "monitor/kinds/trap_read.h"
@@ -14,16 +15,16 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define TRAP_MAX     65536 /* a datagram; its detail is not kept */
+#define TRAP_MAX     65536 /* Buffer for a whole datagram. The detail text of a trap is discarded. */
 #define TRAPS_A_TURN 64
-#define HEARING_MAX  8 /* sockets: pairs of port and source that checks have */
+#define HEARING_MAX  8 /* Maximum number of sockets, one per pair of port and `source` address. */
 
-/* What one check was told. */
+/* The last trap of one check. */
 struct told {
         struct told *next;
         const struct config_check *check;
-        instant since; /* when it began to be listened for */
-        instant at;    /* when it was told last */
+        instant since; /* When the check started listening. */
+        instant at;    /* When the last trap arrived. */
         bool any;
         int status;
         char summary[SAID_TEXT];
@@ -42,7 +43,7 @@ struct traps {
         struct told *told;
 };
 
-/* Its answer is there at once, and is given by the loop. */
+/* A probe has its result at once, but uses a timer to report it from the event loop. */
 struct probe {
         uv_timer_t timer;
         const struct told *told;
@@ -50,9 +51,10 @@ struct probe {
         void *user;
 };
 
-/* --- what comes --- */
+/* --- Receiving traps --- */
 
-/* IPv4 arrives as ::ffff:10.0.0.1 at a socket for both. */
+/* Converts an IPv4-mapped address such as ::ffff:10.0.0.1, which a dual-stack socket reports, to plain
+ * IPv4. */
 static struct ip plain(const struct ip *ip)
 {
         static const uint8_t mapped[12] = {[10] = 0xff, [11] = 0xff};
@@ -116,7 +118,7 @@ static void on_heard(uv_poll_t *poll, int status, int events)
         }
 }
 
-/* --- who listens --- */
+/* --- Listening sockets --- */
 
 static int listen_at(uint16_t port, const struct ip *source)
 {
@@ -125,7 +127,7 @@ static int listen_at(uint16_t port, const struct ip *source)
         int fd = socket(at->family, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0), off = 0;
         struct sockaddr_storage own;
 
-        if (fd == -1 && source->family == 0) { /* a kernel without IPv6 */
+        if (fd == -1 && source->family == 0) { /* The kernel has no IPv6. */
                 at = &any4;
                 fd = socket(AF_INET, SOCK_DGRAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
         }
@@ -195,7 +197,7 @@ static void hearing_free(struct hearing *h)
         uv_close((uv_handle_t *)&h->poll, on_freed);
 }
 
-/* --- a look --- */
+/* --- Probes --- */
 
 static struct told *find_or_make(struct traps *traps, const struct config_check *check)
 {
@@ -294,7 +296,7 @@ static void remember(void *shared, const struct config_check *check, const struc
         memcpy(told->summary, past->said, sizeof(told->summary));
 }
 
-/* The socket goes with the last check that has it. */
+/* Removes the check's state, and closes the sockets that no other check uses. */
 static void forget(void *shared, const struct config_check *check)
 {
         struct traps *traps = shared;

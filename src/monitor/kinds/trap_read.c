@@ -1,3 +1,4 @@
+/* The parser of untrusted mon trap datagrams, for haven-checker's `trap` check type. */
 #include "monitor/kinds/trap_read.h"
 
 #include <ctype.h>
@@ -11,7 +12,8 @@ static int digit_of(char c)
         return isdigit((unsigned char)c) ? c - '0' : c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
 
-/* Without its quotes and escapes. False: it was cut, for it is too long. */
+/* Copies a value without its quotes and escapes. Returns false if the value was too long and has been
+ * truncated. */
 static bool unescape(const char *from, size_t n, char *to, size_t size)
 {
         size_t used = 0;
@@ -50,7 +52,7 @@ static bool read_number(const char *text, int *ret_number)
         return isdigit((unsigned char)text[0]) && *end == '\0';
 }
 
-/* One line. False: the trap is none. */
+/* Parses one line. Returns false if the line makes the trap invalid. */
 static bool read_line(struct trap *t, const char *line, size_t n, bool *ret_has_status)
 {
         const struct {
@@ -68,7 +70,7 @@ static bool read_line(struct trap *t, const char *line, size_t n, bool *ret_has_
                 return *ret_has_status;
         }
         if (n >= 4 && memcmp(line, "sum=", 4) == 0) {
-                unescape(line + 4, n - 4, t->summary, sizeof(t->summary)); /* a long one is cut */
+                unescape(line + 4, n - 4, t->summary, sizeof(t->summary)); /* A long summary is truncated. */
                 t->summary[strcspn(t->summary, "\r\n")] = '\0';
         }
         return true;

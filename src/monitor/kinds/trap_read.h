@@ -1,20 +1,22 @@
-/* trap_read.h - a trap of mon(8): a datagram in which somebody says by himself how a service is. Lines of
- * tag=value; a value may stand between single quotes, and \hh in it is a byte by its two hexadecimal digits.
- */
+/* Parses a trap of mon(8), which is a datagram in which a program reports the status of a service.
+ *
+ * A trap consists of lines of the form tag=value. A value may be enclosed in single quotes, and \hh in a
+ * value is a byte given by two hexadecimal digits. */
 #pragma once
 
 #include "monitor/reason.h"
 
 #include <stddef.h>
 
-#define TRAP_NAME 128 /* of what it holds, with the end */
+#define TRAP_NAME 128 /* Buffer size for a name, including the terminating NUL. */
 
 struct trap {
         char group[TRAP_NAME], service[TRAP_NAME];
-        char user[TRAP_NAME], password[TRAP_NAME]; /* empty: none */
-        int status;                                /* as of a monitor: 0 is good */
-        char summary[SAID_TEXT];                   /* any bytes but NUL; its first line */
+        char user[TRAP_NAME], password[TRAP_NAME]; /* Empty if absent. */
+        int status;              /* Like the exit status of a mon monitor: 0 means success. */
+        char summary[SAID_TEXT]; /* The first line of the summary. May contain any byte except NUL. */
 };
 
-/* 0, or -EBADMSG when it does not say what is how, or a name in it is too long. Other tags are left alone. */
+/* Returns 0, or -EBADMSG if the group, the service or a valid status is missing, or a name is too long.
+ * Unknown tags are ignored. */
 int trap_read(const char *bytes, size_t n, struct trap *ret_trap);

@@ -1,9 +1,10 @@
-/* web.c - the common HTTP check: HTTP/1.1 without TLS, to an IP address.
+/* The built-in HTTP client of haven-checker. It performs the most common `http` checks: HTTP/1.1 without TLS,
+ * to an IP address.
  *
- * This path is optimized for many checks: it uses one socket, parses the response in place, and copies the
+ * This client is optimized for many checks: it uses one socket, parses the response in place, and copies the
  * body only if a pattern must match it. libcurl (http.c) handles all other checks, at several times the cost.
- * It also takes over when a redirect must be followed or the response is unusual. Both use http_judge.c.
- */
+ * libcurl also takes over when a redirect must be followed or the response is ambiguous. Both clients use
+ * http_judge.c. */
 #include "monitor/kinds/connection.h"
 #include "monitor/kinds/http_judge.h"
 #include "monitor/kinds/http_response.h"
@@ -18,19 +19,19 @@
 #include <sys/epoll.h>
 #include <sys/socket.h>
 
-#define REQUEST_MAX   ((size_t)12 * 1024) /* a url, a host, and 16 headers of 512 bytes */
+#define REQUEST_MAX   ((size_t)12 * 1024) /* Holds a URL, a host and 16 headers of 512 bytes. */
 #define READ_SIZE     ((size_t)16 * 1024)
 #define READS_IN_TURN 8
-#define OVERHEAD_MAX  ((size_t)256 * 1024) /* headers, and what chunks are wrapped in */
+#define OVERHEAD_MAX  ((size_t)256 * 1024) /* Limit on headers and chunk framing together. */
 
 struct probe {
         struct connection connection;
         const struct check_http *check;
         struct http_url url;
         struct http_response response;
-        size_t bytes; /* of the answer, so far */
+        size_t bytes; /* Size of the response so far. */
         size_t body_bytes;
-        char *body; /* kept only if something is expected of it */
+        char *body; /* Kept only if the check has an `expect` pattern. */
         size_t body_room;
         bool no_memory;
 };
@@ -45,9 +46,9 @@ static bool suits(const struct config_check *check)
                (check->ip.family != 0 || url.ip.family != 0);
 }
 
-/* --- the request --- */
+/* --- The request --- */
 
-/* Whether the user sends that header, so that we do not. */
+/* Returns true if the check configures this header, which then replaces the default. */
 static bool is_given(const struct check_http *check, const char *name)
 {
         size_t n = strlen(name);
@@ -58,7 +59,7 @@ static bool is_given(const struct check_http *check, const char *name)
         return false;
 }
 
-/* Bytes written; 0 if it does not fit. */
+/* Writes the request and returns its length, or 0 if it does not fit. */
 static size_t write_request(const struct check_http *check, const struct http_url *url,
                             char request[static REQUEST_MAX])
 {
@@ -85,9 +86,10 @@ static size_t write_request(const struct check_http *check, const struct http_ur
         return n < REQUEST_MAX ? n : 0;
 }
 
-/* --- the response --- */
+/* --- The response --- */
 
-/* Room for so many bytes and an end; as much again as there is, so that a body in drips costs no more. */
+/* Makes room for `bytes` bytes and a NUL. The buffer at least doubles, so that a body that arrives in small
+ * pieces causes few reallocations. */
 static bool body_grow(struct probe *p, size_t bytes)
 {
         size_t room = p->body_room * 2 > bytes + 1 ? p->body_room * 2 : bytes + 1;
@@ -141,7 +143,7 @@ static enum http_event parse_input(struct probe *p, struct http_bytes input)
         }
 }
 
-/* --- the connection --- */
+/* --- The connection --- */
 
 static void over(struct probe *p, const struct ending *e)
 {
@@ -149,7 +151,7 @@ static void over(struct probe *p, const struct ending *e)
         connection_over(&p->connection, e);
 }
 
-/* What was read goes through the parser; false when that ended the probe. */
+/* Passes received bytes to the parser. Returns false if the probe has ended and was freed. */
 static bool take_bytes(struct probe *p, const char *bytes, size_t n)
 {
         struct ending e = {.reason = REASON_BAD_ANSWER};
@@ -182,7 +184,8 @@ static bool take_bytes(struct probe *p, const char *bytes, size_t n)
 static void read_answer(struct probe *p, uint32_t events)
 {
         static char bytes[READ_SIZE];
-        bool is_end = (events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0; /* behind what is there */
+        /* EOF or an error follows the data. */
+        bool is_end = (events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0;
 
         for (int i = 0; i < READS_IN_TURN; i++) {
                 ssize_t n = recv(p->connection.polled.fd, bytes, sizeof(bytes), MSG_DONTWAIT);
@@ -199,7 +202,8 @@ static void read_answer(struct probe *p, uint32_t events)
         poller_again(p->connection.poller, &p->connection.polled);
 }
 
-/* False when the connection has failed: it says so at its first use. */
+/* Sends the request. Returns false if that fails, for example because connect() has failed; the probe has
+ * then ended. */
 static bool send_request(struct probe *p)
 {
         char request[REQUEST_MAX];
@@ -213,7 +217,7 @@ static bool send_request(struct probe *p)
 
 static void on_ready(struct polled *polled, uint32_t events)
 {
-        struct probe *p = (struct probe *)polled; /* its first member */
+        struct probe *p = (struct probe *)polled; /* `polled` is the first member. */
 
         if (!p->connection.connected && !send_request(p))
                 return;

@@ -1,14 +1,15 @@
-/* main.c - haven-look: one look at this machine, for the checks file, heartbeat, disk, load, process and interface.
+/* The haven-look helper program. It performs one probe of the local machine for the check types file,
+ * heartbeat, disk, load, process and interface.
  *
- * A program of its own because a path may lie on a file server that is dead: who looks there may hang for
- * ever, and then it is this one, which the checker gives up like any other command.
+ * This is a separate program because a path can be on an unreachable file server, where any access may hang
+ * forever. haven-checker abandons a hung haven-look at the timeout, like any other command.
  *
- *      haven-look file PATH AGE SIZE           haven-look disk PATH FREE INODES
+ *      haven-look file PATH AGE SIZE           haven-look disk PATH FREE INODES SPACE
  *      haven-look heartbeat PATH MILLISECONDS -
  *      haven-look load - PERCENT MINUTES       haven-look process PROGRAM LEAST -
  *      haven-look interface DEVICE SPEED -
  *
- * Exit status as below; the first line of output says what was seen. */
+ * The exit status is an `enum finding`, and the first line of output describes the result. */
 #include "percent.h"
 
 #include "base/duration.h"
@@ -33,7 +34,8 @@
 
 enum finding { GOOD = 0, BEYOND_LIMIT = 1, NOT_THERE = 2, CANNOT_LOOK = 3 };
 
-/* Who may not look there knows nothing about it. */
+/* Reports the error in errno. Only a missing path is a failure. Another error, such as a lack of permission,
+ * says nothing about the checked object. */
 static enum finding cannot(const char *path)
 {
         int error = errno;
@@ -54,7 +56,7 @@ static enum finding look_file(const char *path, long long age_max, long long siz
         return (age_max > 0 && age > age_max) || st.st_size < size_min ? BEYOND_LIMIT : GOOD;
 }
 
-/* In the clock that the file's time is in. */
+/* Checks the age of a heartbeat file. Uses CLOCK_REALTIME, because file timestamps use that clock. */
 static enum finding look_heartbeat(const char *path, long long ms_max)
 {
         char text[DURATION_TEXT];
@@ -82,7 +84,7 @@ static enum finding look_disk(const char *path, long long free_min, long long in
 
         if (statvfs(path, &fs) == -1)
                 return cannot(path);
-        /* As df counts: what only root may take is neither used nor free. */
+        /* As in df, the space that is reserved for root counts as neither used nor free. */
         unsigned long long space = percent(fs.f_bavail, fs.f_blocks - fs.f_bfree + fs.f_bavail);
         unsigned long long inodes = percent(fs.f_favail, fs.f_files - fs.f_ffree + fs.f_favail);
         unsigned long long mib = bytes_of(&fs) >> 20;
@@ -111,7 +113,7 @@ static enum finding look_load(long long percent_max, long long which)
         return used > (double)percent_max ? BEYOND_LIMIT : GOOD;
 }
 
-/* A small file of a process as one text; its length, or -1. */
+/* Reads the small file /proc/PID/NAME as a string. Returns its length, or -1. */
 static ssize_t read_of(const char *pid, const char *name, char *text, size_t size)
 {
         char path[300];
@@ -136,7 +138,8 @@ static const char *base_of(const char *path)
         return slash == NULL ? path : slash + 1;
 }
 
-/* State of a process: the letter behind its name, which may hold anything. */
+/* Returns the state letter of a process. The letter follows the last ')', because the process name may
+ * contain any character. */
 static char state_of(const char *pid)
 {
         char text[512];
@@ -148,7 +151,8 @@ static char state_of(const char *pid)
         return end[2];
 }
 
-/* By the kernel's name for it (its first 15 characters), or the program or script it was started as. */
+/* Returns nonzero if the process is `program`. Compares the kernel's process name (which is truncated to 15
+ * characters), and the program or script on the command line. */
 static int is_program(const char *pid, const char *program)
 {
         char text[4096];
@@ -162,7 +166,7 @@ static int is_program(const char *pid, const char *program)
                 return 0;
         if (strcmp(base_of(text), program) == 0 || strcmp(text, program) == 0)
                 return 1;
-        /* "python3 /usr/bin/service", "nginx: master process ..." */
+        /* Also match command lines such as "python3 /usr/bin/service" and "nginx: master process ...". */
         const char *second = text + strlen(text) + 1;
         if (strncmp(text, program, strlen(program)) == 0 && text[strlen(program)] == ':')
                 return 1;
@@ -196,7 +200,7 @@ static enum finding look_process(const char *program, long long least)
         return count == 0 ? NOT_THERE : count < least ? BEYOND_LIMIT : GOOD;
 }
 
-/* Mbit/s; 0 where the device knows none: a bridge, or a cable that is out. */
+/* Returns the link speed in Mbit/s, or 0 if it is unknown, as for a bridge or an unplugged cable. */
 static long long speed_of(int fd, const char *device)
 {
         struct ethtool_cmd settings = {.cmd = ETHTOOL_GSET};
@@ -209,7 +213,7 @@ static long long speed_of(int fd, const char *device)
         return speed == (unsigned)SPEED_UNKNOWN ? 0 : speed;
 }
 
-/* By any of its names: the kernel looks for alternative ones, too. */
+/* `device` may also be an alternative name of the interface, which the kernel resolves. */
 static enum finding look_interface(const char *device, long long speed_min)
 {
         struct ifreq interface = {0};
@@ -235,7 +239,8 @@ static enum finding look_interface(const char *device, long long speed_min)
 
 int main(int argc, char **argv)
 {
-        if (argc == 6 || argc == 5) { /* a checker of before an upgrade gives one number less */
+        /* An older haven-checker that still runs after an upgrade passes one number less. */
+        if (argc == 6 || argc == 5) {
                 const char *of = argv[2];
                 long long first = atoll(argv[3]), second = atoll(argv[4]);
                 if (strcmp(argv[1], "file") == 0)

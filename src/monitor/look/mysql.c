@@ -1,5 +1,5 @@
-/* mysql.c - haven-look-mysql: logs into a MariaDB or MySQL server and asks it something, by libmariadb.
- * See sql.h. */
+/* The haven-look-mysql helper program. It logs in to a MariaDB or MySQL server with libmariadb and runs one
+ * query. See sql.h. */
 #include "monitor/look/sql.h"
 
 #include <errmsg.h>
@@ -14,7 +14,8 @@
 static MYSQL *mysql;
 static bool connected;
 
-/* "Can't connect to server on '10.0.0.1' (111)", "... system error: 104" */
+/* Extracts the errno from a message such as "Can't connect to server on '10.0.0.1' (111)" or "... system
+ * error: 104". Returns 0 if there is none. */
 static int errno_in(const char *text)
 {
         const char *at = strstr(text, "system error: ");
@@ -37,7 +38,8 @@ static _Noreturn void fail_connection(unsigned code, const char *text)
         case CR_SERVER_GONE_ERROR:
                 if (error == 0)
                         sql_look_end(REASON_CLOSED, "%s", "");
-                /* it waits for no packet that announces nonsense, and names what errno happens to hold */
+                /* The library rejects a packet with an invalid header at once, and then reports a leftover
+                 * errno. */
                 if (error == EAGAIN || error == EINPROGRESS)
                         sql_look_end(REASON_BAD_ANSWER, "%s", "");
                 sql_look_end(reason_from_errno(error, connected), "%s",
@@ -68,13 +70,13 @@ static _Noreturn void fail(void)
         case ER_COLUMNACCESS_DENIED_ERROR: sql_look_end(REASON_DENIED, "%s", text);
         default: break;
         }
-        /* what the library says of itself lies in two ranges; the rest is the server's */
+        /* The library's own error codes are in two ranges. All other codes come from the server. */
         if ((code >= CR_MIN_ERROR && code <= CR_MAX_ERROR) || code >= CER_MIN_ERROR)
                 fail_connection(code, text);
         sql_look_end(REASON_MISMATCH, "%s", text);
 }
 
-/* Waits for what the library does; its next status. */
+/* Waits for the events that the library has asked for, and returns those that occurred. */
 static int wait_for(int wanted)
 {
         short events = (short)(((wanted & MYSQL_WAIT_READ) != 0 ? POLLIN : 0) |
@@ -113,16 +115,16 @@ static void log_in(const struct sql_look *l)
 {
         MYSQL *done = NULL;
         my_bool yes = 1, verify = l->verify != NULL;
-        /* the library holds the certificate against what it was told to connect to */
+        /* The library verifies the certificate against the host name that it connects to. */
         const char *host = verify ? l->verify : l->address;
         unsigned off = 0, tcp = MYSQL_PROTOCOL_TCP;
 
         mysql_options(mysql, MYSQL_OPT_NONBLOCK, 0);
         mysql_options(mysql, MYSQL_OPT_PROTOCOL, &tcp);
-        mysql_options(mysql, MYSQL_OPT_LOCAL_INFILE, &off); /* the server may not ask for our files */
+        mysql_options(mysql, MYSQL_OPT_LOCAL_INFILE, &off); /* The server must not read local files. */
         if (l->source != NULL)
                 mysql_options(mysql, MYSQL_OPT_BIND, l->source);
-        /* also without TLS: Connector/C 3.4 verifies by default, and therefore requires TLS */
+        /* Set this even without TLS. Connector/C 3.4 verifies by default, and would therefore require TLS. */
         mysql_options(mysql, MYSQL_OPT_SSL_VERIFY_SERVER_CERT, &verify);
         if (l->tls) {
                 mysql_options(mysql, MYSQL_OPT_SSL_ENFORCE, &yes);
@@ -139,7 +141,7 @@ static void log_in(const struct sql_look *l)
                 fail();
 }
 
-/* However it ends: the server is told. Rows that are left are not read. */
+/* Closes the connection cleanly on every exit. Remaining rows are not read. */
 static void hang_up(void)
 {
         mysql_close(mysql);
@@ -162,7 +164,7 @@ int main(void)
         if (failed != 0)
                 fail();
         if (mysql_field_count(mysql) == 0)
-                sql_look_answer(&l, ""); /* a command without an answer */
+                sql_look_answer(&l, ""); /* The statement has no result set. */
         result = mysql_use_result(mysql);
         if (result == NULL)
                 fail();

@@ -1,4 +1,4 @@
-/* percent.h - exact percentages of 64-bit counts, without a wider integer type. */
+/* Computes exact percentages of 64-bit counts for haven-look, without a wider integer type. */
 #pragma once
 
 #include <limits.h>

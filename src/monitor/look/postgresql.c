@@ -1,4 +1,4 @@
-/* postgresql.c - haven-look-postgresql: logs into a PostgreSQL server and asks it something, by libpq.
+/* The haven-look-postgresql helper program. It logs in to a PostgreSQL server with libpq and runs one query.
  * See sql.h. */
 #include "monitor/look/sql.h"
 
@@ -12,7 +12,8 @@
 static const struct sql_look *look;
 static bool connected;
 
-/* What libpq has of an error is its text in the C locale. */
+/* Recovers the errno from an error message, because libpq provides only its text (in the C locale). Returns 0
+ * if there is none. */
 static int errno_in(const char *text)
 {
         static const int known[] = {ECONNREFUSED, ETIMEDOUT, ECONNRESET, EPIPE,         EHOSTUNREACH,
@@ -25,14 +26,15 @@ static int errno_in(const char *text)
         return 0;
 }
 
-/* Classes 28 and 42501 of the SQLSTATE are about who may. */
+/* SQLSTATE class 28 (invalid authorization) and 42501 (insufficient privilege) mean that access is denied. */
 static enum reason reason_of(const char *sqlstate)
 {
         return strncmp(sqlstate, "28", 2) == 0 || strncmp(sqlstate, "42501", 5) == 0 ? REASON_DENIED
                                                                                      : REASON_MISMATCH;
 }
 
-/* The server's own words, in whatever language: "FATAL:  28P01: ...", for PQERRORS_VERBOSE. NULL: none. */
+/* Returns a pointer to the SQLSTATE in a server message, or NULL if there is none. With PQERRORS_VERBOSE, the
+ * message has the form "FATAL:  28P01: ..." in every language. */
 static const char *sqlstate_in(const char *text)
 {
         static const char digits[] = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ";
@@ -43,7 +45,7 @@ static const char *sqlstate_in(const char *text)
         return NULL;
 }
 
-/* What went wrong with the connection, or the login. */
+/* Reports a connection or login error, and exits. */
 static _Noreturn void fail(PGconn *conn)
 {
         const char *text = PQerrorMessage(conn), *cause = strstr(text, " failed: ");
@@ -65,14 +67,15 @@ static _Noreturn void fail(PGconn *conn)
         sql_look_end(look->tls && strstr(text, "SSL") != NULL ? REASON_TLS : REASON_BAD_ANSWER, "%s", text);
 }
 
-/* By number; and nothing of this user's own: no service file, no .pgpass, no certificates, no ticket. */
+/* Starts connecting to the numeric address. Uses nothing from this user's own setup: no service file,
+ * .pgpass, certificates or Kerberos ticket. */
 static PGconn *begin(void)
 {
         const struct {
                 const char *name, *value;
         } options[] = {
                 {"hostaddr", look->address},
-                {"host", look->verify}, /* only the certificate is held against it */
+                {"host", look->verify}, /* Used only to verify the certificate. */
                 {"port", look->port},
                 {"user", look->user},
                 {"password", look->password},
@@ -92,7 +95,8 @@ static PGconn *begin(void)
                 values[i] = options[i].value;
         }
 
-        setenv("HOME", "/dev/null/none", 1); /* else it asks who we are, maybe of a server that hangs */
+        /* Without HOME, libpq looks up the user, and that can hang on a name service. */
+        setenv("HOME", "/dev/null/none", 1);
         return PQconnectStartParams(names, values, 0);
 }
 
@@ -120,7 +124,7 @@ static void log_in(PGconn *conn)
         }
 }
 
-/* Ends the program on the first thing the server says of the query. */
+/* Evaluates the first result of the query, and exits. */
 static void judge(PGconn *conn, const PGresult *result)
 {
         const char *sqlstate = PQresultErrorField(result, PG_DIAG_SQLSTATE);
@@ -139,7 +143,7 @@ static void judge(PGconn *conn, const PGresult *result)
 
 static PGconn *conn;
 
-/* However it ends: the server is told. */
+/* Closes the connection cleanly on every exit. */
 static void hang_up(void)
 {
         PQfinish(conn);

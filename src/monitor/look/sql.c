@@ -1,3 +1,4 @@
+/* The protocol with haven-checker, and the evaluation of query results, for the database helper programs. */
 #include "monitor/look/sql.h"
 
 #include "base/secret.h"
@@ -14,20 +15,20 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define MEMORY_MAX   ((rlim_t)512 * 1024 * 1024) /* addresses, of which the libraries take 100 MiB */
+#define MEMORY_MAX   ((rlim_t)512 * 1024 * 1024) /* Address space limit. The libraries take 100 MiB of it. */
 #define PASSWORD_MAX 1024
 
-/* A server may announce an answer of any size. */
+/* Limits the address space, because a server can announce a response of any size. */
 static void limit_memory(void)
 {
-#ifndef SANITIZED /* which takes terabytes of addresses */
+#ifndef SANITIZED /* The sanitizers reserve terabytes of address space. */
         struct rlimit limit = {MEMORY_MAX, MEMORY_MAX};
 
         setrlimit(RLIMIT_AS, &limit);
 #endif
 }
 
-/* NAME=VALUE, each with its end. */
+/* The received settings, as NUL-terminated NAME=VALUE strings. */
 static struct {
         char bytes[8192];
         size_t n;
@@ -43,12 +44,13 @@ static const char *setting(const char *name)
         return NULL;
 }
 
-/* False: it was started by hand. */
+/* Receives the settings from haven-checker. Returns false if none arrive, which means that the program was
+ * started by hand. */
 static bool hear(void)
 {
         ssize_t n;
 
-#ifndef SANITIZED /* which looks into itself at the end */
+#ifndef SANITIZED /* The sanitizers must inspect the process when it exits. */
         prctl(PR_SET_DUMPABLE, 0);
 #endif
         fputs(LOOK_READY, stdout);
@@ -58,7 +60,8 @@ static bool hear(void)
         return n > 0;
 }
 
-/* The first line. Without it this node cannot look: that is not the server's failure. */
+/* Returns the first line of the password file. An error is a local problem of this node, and does not count
+ * as a failure of the server. */
 static const char *read_password(const char *path)
 {
         static char text[PASSWORD_MAX];

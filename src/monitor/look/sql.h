@@ -1,14 +1,16 @@
-/* sql.h - what haven-look-postgresql and haven-look-mysql share: one look at one database server, in a
- * program of its own that ends with it.
+/* Code that haven-look-postgresql and haven-look-mysql share. Each of these helper programs performs one
+ * probe of one database server, and exits.
  *
- * Its own because the client libraries do what must not be done among thousands of checks: they derive a key
- * over as many rounds as the server asks for (SCRAM, RFC 5802), load the plugin that it names, and read
- * files. The checker gives such a program up at its timeout like any command, and its memory has a limit.
+ * They are separate programs because the client libraries do things that would endanger the other checks in
+ * haven-checker. The libraries derive a key with as many rounds as the server requests (SCRAM, RFC 5802),
+ * load any plugin that the server names, and read files. haven-checker abandons a helper at its timeout like
+ * any other command, and the helper's memory is limited.
  *
- * It is told what to look at, the password among it, on its standard input, a socket: arguments are shown to
- * all, and the environment to each process of its user, which daemons and plugins share. So it first makes
- * sure that nobody can look into it, says "ready", and hears then. It says "connected" on a line of its own
- * when it is, then in one line what it saw; its exit status is LOOK_STATUS + enum reason. */
+ * A helper receives its settings, including the password, through a socket on standard input. Arguments would
+ * be visible to all users, and the environment to all processes of the same user, which other daemons and
+ * plugins share. The helper first makes its memory unreadable to other processes, prints "ready", and only
+ * then reads the settings. It prints "connected" on a separate line once it is connected, and then the result
+ * on one line. Its exit status is LOOK_STATUS plus an `enum reason`. */
 #pragma once
 
 #include "monitor/reason.h"
@@ -16,32 +18,32 @@
 #include <poll.h>
 #include <stdbool.h>
 
-#define LOOK_STATUS    64 /* apart from what shells, sanitizers and exec say */
+#define LOOK_STATUS    64 /* Avoids the exit statuses of shells, sanitizers and a failed exec. */
 #define LOOK_READY     "ready\n"
 #define LOOK_CONNECTED "connected\n"
 
 struct sql_look {
         const char *address, *port;
-        const char *source;                     /* NULL: the kernel's choice */
-        const char *user, *password, *database; /* NULL: none */
+        const char *source;                     /* Source address, or NULL to let the kernel choose. */
+        const char *user, *password, *database; /* NULL if not configured. */
         bool tls;
-        const char *verify; /* the certificate must be good for this name or address; NULL: any will do */
-        const char *ca;     /* file of who may have signed it; NULL: what the system trusts */
+        const char *verify; /* The name or address that the certificate must match, or NULL to accept any. */
+        const char *ca;     /* File of trusted CA certificates, or NULL for the system's trust store. */
         const char *query;
-        const char *expect; /* regular expression; NULL: any answer */
+        const char *expect; /* Regular expression for the result, or NULL to accept any. */
 };
 
-/* Hears what to look at, reads the password's file, and sets the limits. Ends the program where that fails.
- */
+/* Receives the settings, reads the password file and sets the memory limit. Exits on failure. */
 struct sql_look sql_look_begin(void);
-/* To be said once, as soon as it is so. */
+/* Reports that the connection is established. Call this once, as early as possible. */
 void sql_look_connected(void);
-/* Until the socket is ready for `events` (POLLIN, POLLOUT) or `timeout_ms` is over (-1: never); which it is.
- */
+/* Waits until the socket is ready for `events` (POLLIN, POLLOUT), for at most `timeout_ms` (-1 for no limit).
+ * Returns the events that occurred, or 0 on timeout. */
 short sql_look_wait(int fd, short events, int timeout_ms);
 
-/* Each ends the program. */
+/* Prints the result and exits with the status for `reason`. */
 _Noreturn void sql_look_end(enum reason reason, const char *format, ...)
         __attribute__((format(printf, 2, 3)));
-/* By what the query gave: the first value of its first row, NULL for no row at all. */
+/* Evaluates the query result and exits. `value` is the first column of the first row, or NULL if there are no
+ * rows. */
 _Noreturn void sql_look_answer(const struct sql_look *l, const char *value);

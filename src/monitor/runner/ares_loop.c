@@ -1,9 +1,10 @@
+/* Connects c-ares to libuv, for host name lookups and `dns` checks in haven-checker. */
 #include "monitor/runner/ares_loop.h"
 
 #include <errno.h>
 #include <stdlib.h>
 
-/* One socket of c-ares. It outlives the channel by a turn. */
+/* One socket of c-ares. It is freed one event loop iteration after it is closed. */
 struct ares_watched {
         uv_poll_t poll;
         struct ares_loop *loop;
@@ -79,7 +80,7 @@ static void on_socket_state(void *user, ares_socket_t fd, int readable, int writ
                 return;
         }
         if (place == NULL)
-                return; /* more than it ever has: the timeout ends it */
+                return; /* c-ares never uses this many sockets. If it did, the query would time out. */
         if (s == NULL)
                 s = *place = watched_new(l, fd);
         if (s != NULL)
@@ -120,7 +121,7 @@ void ares_loop_wake(struct ares_loop *l)
 void ares_loop_close(struct ares_loop *l, uv_close_cb on_closed, void *owner)
 {
         if (l->channel != NULL)
-                ares_destroy(l->channel); /* closes its sockets, by on_socket_state() */
+                ares_destroy(l->channel); /* Closes the sockets through on_socket_state(). */
         l->timer.data = owner;
         uv_close((uv_handle_t *)&l->timer, on_closed);
 }

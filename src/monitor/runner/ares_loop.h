@@ -1,4 +1,4 @@
-/* ares_loop.h - a channel of c-ares on the loop: its sockets, and the time at which it wants to be called. */
+/* Runs a c-ares channel on haven-checker's event loop, by polling its sockets and running its timer. */
 #pragma once
 
 #include <ares.h>
@@ -9,8 +9,8 @@
 
 struct ares_watched;
 
-/* After every call from the loop into c-ares, which may have called back meanwhile: not from within it, so
- * that the channel may be closed here. */
+/* Called after each call from the event loop into c-ares, which may have run query callbacks. It is not
+ * called from within c-ares, so it may close the channel. */
 typedef void ares_turn_fn(void *user);
 
 struct ares_loop {
@@ -23,17 +23,18 @@ struct ares_loop {
         void (*on_readable)(void *user, ares_socket_t fd);
 };
 
-/* With `options` and their mask as for ares_init_options(3), whose sock_state_cb is ours. 0 or a negative
- * errno; in either case ares_loop_close() is owed. */
+/* Opens the channel. `options` and `mask` are as for ares_init_options(3), except that this function sets
+ * `sock_state_cb`. Returns 0 or a negative errno. ares_loop_close() must be called in either case. */
 int ares_loop_open(struct ares_loop *l, uv_loop_t *loop, struct ares_options *options, int mask,
                    ares_turn_fn *on_turn, void *user);
-/* After queries were made, and in every turn that does not close it: goes on when c-ares wants to. */
+/* Sets the timer for the next timeout of c-ares. Call this after starting queries, and in every `on_turn`
+ * that does not close the channel. */
 void ares_loop_wait(struct ares_loop *l);
-/* Calls on_turn from the loop, soon: for what was over within the query. */
+/* Schedules a call of `on_turn` from the event loop. Use this if a query has completed immediately. */
 void ares_loop_wake(struct ares_loop *l);
-/* Queries that are under way are called back within with ARES_EDESTRUCTION. `l` can go when `on_closed`
- * comes, with `owner` in the handle's data. */
+/* Closes the channel. The callbacks of pending queries run during this call, with ARES_EDESTRUCTION. `l` may
+ * be freed in `on_closed`, which receives `owner` as the handle's data. */
 void ares_loop_close(struct ares_loop *l, uv_close_cb on_closed, void *owner);
 
-/* A status of c-ares as a negative errno, for what can fail before a query is made. */
+/* Converts the status of a c-ares setup function to 0 or a negative errno. */
 int ares_failure(int status);

@@ -1,3 +1,5 @@
+/* The haven-commands process. It starts the programs that haven-checker requests, reports their exit status,
+ * and kills whatever they leave behind. */
 #include "monitor/runner/command_host.h"
 
 #include "base/log.h"
@@ -22,27 +24,27 @@
 #include <uv.h>
 
 #define CORE_FD          3
-#define RUNS_MAX         512  /* at one moment; more are refused as this node's own trouble */
-#define GRACE_MS         1000 /* from SIGTERM to SIGKILL */
+#define RUNS_MAX         512  /* Concurrent commands. Further requests fail as a local problem. */
+#define GRACE_MS         1000 /* Time from SIGTERM to SIGKILL. */
 #define WORDS_MAX        256
-#define FILES_SOFT       1024 /* what programs expect; some close every descriptor below the limit */
+#define FILES_SOFT       1024 /* The usual limit. Some programs close every descriptor below it. */
 #define REQUESTS_A_TURN  16
 #define ACCOUNT_SETTINGS 3 /* HOME, USER and LOGNAME */
 
-/* One command that runs, or will not die. */
+/* A command that is running, or has not exited after being killed. */
 struct run {
         struct run *next;
         uint64_t key;
-        pid_t pid; /* of its session, too */
+        pid_t pid; /* Also the ID of its session and process group. */
         int pidfd;
-        int socket; /* -1: nobody wants to know any more */
+        int socket; /* The status socket, or -1. */
         uv_poll_t exited;
         uv_poll_t unwanted;
         uv_timer_t grace;
-        int handles; /* open ones of the three above; free with the last */
+        int handles; /* Open libuv handles. The struct is freed with the last one. */
 };
 
-/* The texts of a request; each list is NULL-terminated. */
+/* The strings of a request. Each list is NULL-terminated. */
 struct command {
         char *user[2];
         char *arguments[WORDS_MAX];
@@ -67,7 +69,7 @@ static void tell(int socket, enum command_end end, int value)
         (void)!send(socket, &status, sizeof(status), MSG_DONTWAIT | MSG_NOSIGNAL);
 }
 
-/* --- in the child --- */
+/* --- In the child process --- */
 
 static void add_default(char **settings, const char *name, const char *value)
 {
@@ -82,7 +84,8 @@ static void add_default(char **settings, const char *name, const char *value)
                 settings[1] = NULL;
 }
 
-/* The lookup happens here, in the child, so that a name service that hangs delays only this command. */
+/* Switches to the configured user. The lookup happens here in the child, so that a hanging name service
+ * delays only this command. */
 static void become_user(struct command *c, const int fd[static COMMAND_FDS])
 {
         char error[ACCOUNT_ERROR], cause[PRIVILEGE_TEXT];
@@ -99,7 +102,7 @@ static void become_user(struct command *c, const int fd[static COMMAND_FDS])
                 tell(fd[COMMAND_STATUS], COMMAND_NO_USER, 0);
                 _exit(127);
         }
-        prctl(PR_SET_PDEATHSIG, SIGKILL); /* a change of user clears it */
+        prctl(PR_SET_PDEATHSIG, SIGKILL); /* Changing the user has cleared this setting. */
         if (getppid() != host.pid)
                 _exit(127);
         add_default(c->settings, "HOME=", account.home);
@@ -138,7 +141,7 @@ static _Noreturn void become_command(struct command *c, const int fd[static COMM
         _exit(127);
 }
 
-/* --- what is left of commands --- */
+/* --- Orphaned processes --- */
 
 static struct run *find_pid(pid_t pid)
 {
@@ -157,8 +160,8 @@ static void end_orphan(pid_t pid)
                 kill(pid, SIGKILL);
 }
 
-/* Whoever lost its parent is ours (PR_SET_CHILD_SUBREAPER). It may stay as long as the command whose session
- * it is in; one that left it has no business there. */
+/* Reaps or kills orphans, which become children of this process (PR_SET_CHILD_SUBREAPER). An orphan may run
+ * for as long as the command whose session it is in. An orphan that has left that session is killed. */
 static void end_orphans(uv_signal_t *handle, int signal)
 {
         char path[64];
@@ -168,13 +171,13 @@ static void end_orphans(uv_signal_t *handle, int signal)
         snprintf(path, sizeof(path), "/proc/%d/task/%d/children", (int)getpid(), (int)getpid());
         children = fopen(path, "re");
         if (children == NULL)
-                return; /* a kernel without it: groups are killed all the same */
+                return; /* The kernel lacks this file. Process groups are still killed. */
         while (fscanf(children, "%d", &pid) == 1)
                 end_orphan(pid);
         fclose(children);
 }
 
-/* --- one command --- */
+/* --- Running a command --- */
 
 static void on_handle_closed(uv_handle_t *handle)
 {
@@ -206,7 +209,7 @@ static void on_exited(uv_poll_t *handle, int status, int events)
         struct run *r = handle->data;
         int wait_status = 0;
 
-        kill(-r->pid, SIGKILL); /* before it is waited for: the number is still its own */
+        kill(-r->pid, SIGKILL); /* Kill the group before reaping, while its ID cannot be reused. */
         if (waitpid(r->pid, &wait_status, WNOHANG) != r->pid)
                 return;
         if (r->socket != -1)
@@ -220,7 +223,7 @@ static void on_grace_over(uv_timer_t *timer)
         struct run *r = timer->data;
 
         kill(-r->pid, SIGKILL);
-        kill(r->pid, SIGKILL); /* its session may not be made yet */
+        kill(r->pid, SIGKILL); /* The child may not have called setsid() yet. */
 }
 
 static void on_unwanted(uv_poll_t *handle, int status, int events)
@@ -234,7 +237,7 @@ static void on_unwanted(uv_poll_t *handle, int status, int events)
         uv_timer_start(&r->grace, on_grace_over, GRACE_MS, 0);
 }
 
-/* Takes `socket` when it is 0. */
+/* Starts monitoring a child. Takes ownership of `socket` if it returns 0. */
 static int run_watch(pid_t pid, uint64_t key, int socket)
 {
         struct run *r = calloc(1, sizeof(*r));
@@ -271,7 +274,7 @@ static bool is_there(uint64_t key)
         return false;
 }
 
-/* Takes the socket for the status, and none of the others. */
+/* Starts a command. Takes ownership of the status socket, but not of the other descriptors. */
 static void run_start(uint64_t key, struct command *c, const int fd[static COMMAND_FDS])
 {
         int socket = fd[COMMAND_STATUS];
@@ -303,9 +306,10 @@ static void run_start(uint64_t key, struct command *c, const int fd[static COMMA
         close(socket);
 }
 
-/* --- requests --- */
+/* --- Requests --- */
 
-/* The texts as a list with its end; where the next one begins, or NULL. */
+/* Splits `count` strings into the NULL-terminated `list`. Returns the position after them, or NULL if they
+ * are truncated. */
 static char *take_texts(char *at, const char *end, size_t count, char **list)
 {
         for (size_t i = 0; i < count; i++) {
@@ -341,7 +345,7 @@ static bool serve(char *bytes, size_t n, const int fd[static COMMAND_FDS])
         return true;
 }
 
-/* Of those that were sent only some had room here. */
+/* Closes the descriptors of a request that arrived with only some of them. */
 static void close_received(const struct cmsghdr *c)
 {
         int fd[COMMAND_FDS];
@@ -355,7 +359,8 @@ static void close_received(const struct cmsghdr *c)
                 close(fd[i]);
 }
 
-/* False when there is none now; ends the process when the checker has. */
+/* Handles one request. Returns false if none is waiting. On EOF from haven-checker, kills all commands and
+ * stops the event loop. */
 static bool receive_request(void)
 {
         static char bytes[COMMAND_REQUEST_MAX];
@@ -384,7 +389,8 @@ static bool receive_request(void)
         }
         if (c == NULL || c->cmsg_len != CMSG_LEN(sizeof(fd)) || c->cmsg_type != SCM_RIGHTS) {
                 close_received(c);
-                return true; /* too many descriptors open here: the checker sees its socket closed */
+                /* This process is out of descriptors. The checker sees its status socket close. */
+                return true;
         }
         memcpy(fd, CMSG_DATA(c), sizeof(fd));
         if (!serve(bytes, (size_t)n, fd)) {
@@ -408,7 +414,8 @@ static _Noreturn void host_run(int fd)
 
         prctl(PR_SET_NAME, "haven-commands");
         prctl(PR_SET_CHILD_SUBREAPER, 1);
-        setsid(); /* who kills the checker's group must leave someone to end the commands */
+        /* If the checker's process group is killed, this process must survive to kill the commands. */
+        setsid();
         host.pid = getpid();
         if (host.as_users && geteuid() == 0)
                 sandbox_set_limits();
@@ -448,7 +455,7 @@ int command_host_start(bool as_users)
         }
         if (pid == 0) {
                 close(fd[0]);
-                close(CORE_FD); /* who looks for the core's end must find it with the checker alone */
+                close(CORE_FD); /* Only haven-checker may hold the socket to haven-core. */
                 host_run(fd[1]);
         }
         close(fd[1]);

@@ -1,3 +1,4 @@
+/* The binary heap with which haven-checker schedules its probes and their timeouts. */
 #include "monitor/runner/due.h"
 
 #include <assert.h>

@@ -1,9 +1,9 @@
-/* due.h - what is next among ten thousands of things that each have their time: a binary heap whose members
- * know their place in it.
+/* A timer queue for the tens of thousands of checks in haven-checker. It is a binary heap whose members store
+ * their own position.
  *
- * A time has a width: from when the thing may be done, and by when it must. What is due by then is done
- * together with what may be, so that the process wakes up less often. The heap is ordered by the latter and
- * does not own its members. */
+ * Each entry has a time window: it may run from `from_ms`, and must run by `by_ms`. When one entry must run,
+ * others that may run are handled with it, so that the process wakes up less often. The heap is ordered by
+ * `by_ms` and does not own its members. */
 #pragma once
 
 #include <stddef.h>
@@ -11,23 +11,24 @@
 
 struct due {
         uint64_t from_ms;
-        size_t place; /* the heap's own; 0: not in it */
+        size_t place; /* Position in the heap, or 0 if not queued. Private to the heap. */
 };
 
 struct due_heap {
         struct due_member {
-                uint64_t by_ms; /* here, and not in the thing, which is far away when others are compared */
+                uint64_t by_ms; /* Stored here to avoid a cache miss for each comparison. */
                 struct due *due;
-        } * at; /* from 1 on */
+        } * at; /* Indexed from 1. */
         size_t count, room;
 };
 
-/* 0 or -ENOMEM. It must not be in; `by_ms` is not before `from_ms`. */
+/* Adds an entry that is not queued. `by_ms` must not be before `from_ms`. Returns 0 or -ENOMEM. */
 int due_add(struct due_heap *h, struct due *d, uint64_t from_ms, uint64_t by_ms);
-/* Gives another time to one that is in. */
+/* Changes the time window of a queued entry. */
 void due_move(struct due_heap *h, struct due *d, uint64_t from_ms, uint64_t by_ms);
-/* One that is not in is ignored. */
+/* Removes an entry. Does nothing if the entry is not queued. */
 void due_remove(struct due_heap *h, struct due *d);
-/* Which must be done first, and by when; NULL: none is in. */
+/* Returns the entry with the earliest deadline and stores that deadline in `ret_by_ms`. Returns NULL if the
+ * heap is empty. */
 struct due *due_first(const struct due_heap *h, uint64_t *ret_by_ms);
 void due_done(struct due_heap *h);

@@ -1,4 +1,5 @@
-/* inside.h - what the files of the runner share, and no one else. */
+/* Internal data structures of the runner, which is the scheduler in haven-checker. In these names, a "look"
+ * is a running check or one of its probes, and a "turn" is the scheduled start of a probe. */
 #pragma once
 
 #include "monitor/packet.h"
@@ -7,7 +8,7 @@
 #include "monitor/runner/runner.h"
 #include "monitor/table.h"
 
-/* A kind's door, opened. */
+/* An implementation of a check type that is in use, with its shared state. */
 struct room {
         const struct probe_kind *door;
         void *shared;
@@ -18,87 +19,90 @@ struct runner {
         int fd;
         uv_poll_t poll;
         uv_timer_t beat;
-        struct table checks; /* of struct look */
-        struct due_heap due; /* of all of them */
-        uv_timer_t timer;    /* for the first of these */
-        uint64_t timer_ms;   /* uv_now() that it is set to */
-        uint64_t lost_ms;    /* for which this process should have run and did not, in all */
-        bool more_due;       /* than one turn of the loop begins */
+        struct table checks; /* The struct look of each check, by ID. */
+        struct due_heap due; /* Contains every check. */
+        uv_timer_t timer;    /* Fires for the first entry in `due`. */
+        uint64_t timer_ms;   /* Expiry time of `timer`, on the uv_now() clock. */
+        uint64_t lost_ms;    /* Total time during which this process should have run but did not. */
+        bool more_due;       /* More checks are due than one iteration starts. */
         uv_prepare_t turn;
-        instant now; /* of this turn, if somebody has asked; else INSTANT_NEVER */
+        instant now; /* Cached time of this iteration, or INSTANT_NEVER if not read yet. */
         struct probe_house house;
         char object_dir[512];
-        struct room room[2 * CHECK_KINDS]; /* of each kind in use, in no order; a kind may have two doors */
+        struct room room[2 * CHECK_KINDS]; /* Unordered. A type can have two implementations. */
         size_t room_count;
-        const struct lookup_kind *names; /* NULL: none was looked up so far */
-        uint32_t started;                /* checks so far: each gets a place in its interval by this */
-        int handles;                     /* open ones of the four above; free with the last */
-        uint32_t waiting_from;           /* unsent reports start at this id; UINT32_MAX: none */
-        struct packet steady;            /* to be sent when it is full, or with the next beat */
+        const struct lookup_kind *names; /* The resolver, or NULL until the first lookup. */
+        uint32_t started;                /* Checks started so far; determines the offset of the next one. */
+        int handles;                     /* Open libuv handles. The runner is freed with the last one. */
+        uint32_t waiting_from; /* Lowest ID that may have an unsent report, or UINT32_MAX for none. */
+        struct packet steady;  /* Sent when it is full, or with the next keepalive. */
 };
 
-/* Of a name that has several: they are tried in turn until one takes the connection. */
+/* The addresses of a host that has several. They are tried in turn until one accepts the connection. */
 struct addresses {
         size_t next, count;
-        uint64_t end_ms; /* of the whole look, by uv_now() */
+        uint64_t end_ms; /* Timeout of the whole probe, on the uv_now() clock. */
         struct ip ip[ADDRESSES_MAX];
 };
 
-/* One check: either waiting for its turn or looking. */
+/* One check, which is either waiting for its next probe or running one. */
 struct look {
-        struct due due; /* the turn, or the look's timeout; its first member */
+        struct due due; /* The next probe or the current timeout. Must be the first member. */
         struct runner *runner;
         uint32_t id;
         uint32_t generation;
         struct config_check check;
         struct verdict verdict;
-        uint32_t place;              /* in its interval, as a fraction of 2^32 */
-        uint64_t turn_ms;            /* uv_now() of the turn that is next or under way */
-        bool on_grid;                /* that is one of its places, an interval from the next */
-        uint64_t end_ms;             /* uv_now() at which it is late, or the address that it looks at */
-        uint64_t lost_ms;            /* what the runner had lost when it began */
-        bool repeated;               /* the one before proved nothing */
-        struct probe *probe;         /* NULL: not looking */
-        struct lookup *lookup;       /* of its host's name, before that; NULL: none is under way */
-        struct addresses *addresses; /* while it looks at one of several; else NULL */
-        struct room *room;           /* NULL: never looked */
+        uint32_t place;        /* Offset within the interval, as a fraction of 2^32. */
+        uint64_t turn_ms;      /* Start time of the next or current probe, on the uv_now() clock. */
+        bool on_grid;          /* `turn_ms` is one of the regular times, which are an interval apart. */
+        uint64_t end_ms;       /* Timeout of the probe or of its current address, on the uv_now() clock. */
+        uint64_t lost_ms;      /* The runner's `lost_ms` when the probe began. */
+        bool repeated;         /* The previous probe was inconclusive and is being repeated. */
+        struct probe *probe;   /* The probe in progress, or NULL. */
+        struct lookup *lookup; /* The host name lookup that precedes the probe, or NULL. */
+        struct addresses *addresses; /* Set while one of several addresses is being tried. */
+        struct room *room;           /* NULL until the first probe. */
         instant began;
-        struct outcome outcome; /* `said` is its own */
+        struct outcome outcome; /* Owns its `said` string. */
         instant at;
         instant reported;
-        int unreported; /* looks since the core was told */
-        int count;      /* so many failures in a row are reported one by one */
-        bool reworded;  /* `said` is not what the core was told */
-        bool waiting;   /* told to, but the socket was full */
+        int unreported; /* Probes since the last report to haven-core. */
+        int count;      /* Number of consecutive failures that are reported individually. */
+        bool reworded;  /* `outcome.said` has changed since the last report. */
+        bool waiting;   /* A report is pending because the socket was full. */
 };
 
-/* The reading of the clock that is this turn's. */
+/* Returns the current time. The clock is read only once per event loop iteration. */
 instant runner_now(struct runner *r);
-/* How much of the time until now this process did not run though it was to: it was stopped, its machine was, or
- * others had the processors. In ms, since it began; what is less than a moment is not counted. */
+/* Returns the total time, in milliseconds, during which this process should have run but did not. This
+ * happens when the process or the machine is paused, or the CPUs are overloaded. Short delays are not
+ * counted. */
 uint64_t runner_lost(struct runner *r);
 
 /* --- look.c --- */
 
-/* The nth check's place in its interval: they lie evenly, however many there are. */
+/* Returns the offset of the nth check within its interval. The offsets are spread evenly for any number of
+ * checks. */
 uint32_t look_place(uint32_t n);
-/* The first turn of a new check. 0 or -ENOMEM. */
+/* Schedules the first probe of a new check. Returns 0 or -ENOMEM. */
 int look_add(struct look *l);
-/* What the core gives it to go on from: what was told to a process before this one. */
+/* Restores the last trap message from a START packet, if the packet has one. */
 void look_remember(struct look *l, const struct packet *p);
-/* Its moment has come: it begins, or is cut. */
+/* Handles a check whose timer has expired: starts a probe, or checks the running probe for a timeout. */
 void look_turn(struct look *l);
 void look_free(struct look *l);
 
 /* --- report.c --- */
 
-/* False when the core does not read now. */
+/* Sends a packet. Returns false if haven-core is not reading or has gone away. */
 bool runner_send(struct runner *r, const struct packet *p);
-/* A look has ended, and the core may have to know. `changed`: it has another state, or another reason. */
+/* Reports a finished probe to haven-core if necessary. `changed` means that the state or the reason has
+ * changed. */
 void look_report(struct look *l, bool changed);
-/* The socket has room for what waits. */
+/* Sends the pending reports. Called when the socket has become writable. */
 void runner_send_waiting(struct runner *r);
-/* What was put aside, because nothing has changed there. */
+/* Sends the batched reports of unchanged results. */
 void runner_send_steady(struct runner *r);
-/* Whether to be told of room in the socket. */
+/* Turns polling of the socket for writability on or off. */
 void runner_want_room(struct runner *r, bool wanted);

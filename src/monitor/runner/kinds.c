@@ -1,4 +1,5 @@
-/* kinds.c - where the probe of each kind of check lives. */
+/* The list of check types in haven-checker. Each type is built in, is loaded from a shared object on first
+ * use, or both. */
 #include "monitor/probe.h"
 #include "monitor/runner/lookup.h"
 
@@ -9,7 +10,9 @@
 #include <stdio.h>
 
 static const struct {
-        const struct probe_kind *here; /* NULL, or unsuited: in the object, under the name probe_KIND */
+        /* The built-in implementation. If it is NULL or does not suit the check, the symbol probe_KIND in
+         * `object` is used. */
+        const struct probe_kind *here;
         const char *object;
 } homes[CHECK_KINDS] = {
         [CHECK_TCP] = {.here = &probe_tcp},
@@ -48,7 +51,7 @@ int probe_kind_find_other(const struct config_check *check, const char *object_d
 
         snprintf(path, sizeof(path), "%s/%s", object_dir, homes[kind].object);
         snprintf(symbol, sizeof(symbol), "probe_%s", check_kind_name(kind));
-        object = dlopen(path, RTLD_NOW | RTLD_LOCAL); /* once loaded, the same again */
+        object = dlopen(path, RTLD_NOW | RTLD_LOCAL); /* Returns the same handle if already loaded. */
         *ret_kind = object == NULL ? NULL : dlsym(object, symbol);
         if (*ret_kind != NULL)
                 return 0;

@@ -1,3 +1,5 @@
+/* Runs one check in haven-checker: schedules its probes, resolves its host name, tries each address, enforces
+ * the timeout and updates the check's state. */
 #include "monitor/runner/inside.h"
 
 #include "base/text.h"
@@ -6,14 +8,17 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define FIRST_LOOK_MS 1000 /* first looks are spread over so much, or the interval if shorter */
-#define SLACK_PARTS   20 /* of an interval: a verdict may be late by a tenth, half of that is the answer's */
-#define SLACK_MAX_MS  100
-#define TIME_PARTS    4    /* of a look: it is woken so often, to know how much of it this process ran */
-#define AGAIN_MS      1500 /* after a look that proved nothing: a command that was cut is gone by then */
+#define FIRST_LOOK_MS 1000 /* First probes are spread over this time, or over the interval if shorter. */
+/* A probe may start late by this fraction of its interval. A result may be late by a tenth, and the other
+ * half is for reading the response. */
+#define SLACK_PARTS  20
+#define SLACK_MAX_MS 100
+#define TIME_PARTS   4 /* The runner wakes this often per probe, to detect that it was paused. */
+/* Delay before an inconclusive probe is repeated. An aborted command has exited by then. */
+#define AGAIN_MS 1500
 
-/* Places that are spread evenly however many of them are taken: van der Corput's sequence, the bits of a
- * counter read backwards. */
+/* Computes the van der Corput sequence, which reverses the bits of a counter. Every prefix of the sequence is
+ * spread evenly. */
 uint32_t look_place(uint32_t n)
 {
         uint32_t place = 0;
@@ -30,8 +35,8 @@ static uint64_t at_least_one_ms(span s)
         return ms < 1 ? 1 : (uint64_t)ms;
 }
 
-/* By when a turn of `turn_ms` must begin: those of some moments begin together, which costs much less than
- * one after the other. */
+/* Returns the latest time at which the next probe may start. The slack lets probes start in batches, which is
+ * much cheaper than waking up for each one. */
 static uint64_t latest(const struct look *l)
 {
         span interval = l->on_grid ? l->check.interval : span_min(l->check.quick, l->check.interval);
@@ -49,7 +54,7 @@ int look_add(struct look *l)
         return due_add(&r->due, &l->due, l->turn_ms, latest(l));
 }
 
-/* Whether the newest findings are about to make it another state. */
+/* Returns true if the state is unknown, or the latest result contradicts it. */
 static bool may_change(const struct look *l)
 {
         bool worked = (l->verdict.history & 1) != 0;
@@ -62,9 +67,10 @@ static bool may_change(const struct look *l)
         return false;
 }
 
-/* The turn after this one. Turns lie on a grid of the check's own, so that thousands started together do not
- * march in step; the first, and quick ones, lie beside it, and the next one joins it within an interval. A
- * turn that is past is left out. */
+/* Chooses the start time of the next probe. Each check has its own grid of regular times, so that thousands
+ * of checks that were started together do not run at once. The first probe and `quick` probes are off the
+ * grid, and the next regular probe rejoins it within one interval. Times that have already passed are
+ * skipped. */
 static void choose_turn(struct look *l)
 {
         uint64_t interval = at_least_one_ms(l->check.interval), quick = at_least_one_ms(l->check.quick);
@@ -105,8 +111,9 @@ static void count_failure(struct look *l, enum finding finding)
         }
 }
 
-/* Whether this process stood still for so much of the look that the service may have answered, and given up on
- * us. Then it is asked again, once: a machine that always stands still has to say something, too. */
+/* Returns true if a failure is inconclusive, because this process was paused for at least a quarter of the
+ * timeout. The service may have responded and then given up on the connection. The probe is repeated only
+ * once, so that a machine that pauses constantly still produces results. */
 static bool proves_nothing(struct look *l, enum finding finding)
 {
         uint64_t lost = runner_lost(l->runner) - l->lost_ms;
@@ -128,7 +135,8 @@ static void look_again(struct look *l)
 static void look_ended(struct look *l, const struct ending *e)
 {
         enum finding finding = reason_finding(e->reason);
-        int detail = e->detail > 0 ? e->detail : 0; /* from outside: has no business below zero */
+        /* The value may be untrusted, and must not be negative. */
+        int detail = e->detail > 0 ? e->detail : 0;
         bool changed;
 
         l->probe = NULL;
@@ -160,7 +168,7 @@ static void look_failed(struct look *l, int error)
         look_ended(l, &ending);
 }
 
-/* Opens the door for the first that comes. */
+/* Attaches the check to an implementation, and opens the implementation on its first use. */
 static int enter_room(struct look *l, const struct probe_kind *door)
 {
         struct runner *r = l->runner;
@@ -209,7 +217,8 @@ static int ask(struct look *l)
                                     &l->probe);
 }
 
-/* The look, or one address of it, has until then. */
+/* Sets the timeout of the probe, or of its current address, to `end`. The check wakes up earlier in between
+ * (see TIME_PARTS). */
 static void look_until(struct look *l, uint64_t end)
 {
         uint64_t part = uv_now(l->runner->loop) + at_least_one_ms(l->check.timeout) / TIME_PARTS + 1;
@@ -219,7 +228,7 @@ static void look_until(struct look *l, uint64_t end)
         due_move(&l->runner->due, &l->due, at, at);
 }
 
-/* Asks the next address, which has its share of the time that is left to connect in. */
+/* Probes the next address, which gets an equal share of the remaining time to connect. */
 static int ask_next(struct look *l)
 {
         struct addresses *a = l->addresses;
@@ -232,7 +241,8 @@ static int ask_next(struct look *l)
         return ask(l);
 }
 
-/* Whether that address was the trouble, and there is another. */
+/* If the failure was specific to the current address, starts a probe of the next one. Returns true if such a
+ * probe is running. */
 static bool tries_another(struct look *l, const struct ending *e)
 {
         struct ending failure = *e;
@@ -265,7 +275,7 @@ static void on_probe_done(void *user, const struct ending *ending)
         }
         e = find_other_room(l);
         if (e == 0)
-                e = ask(l); /* in what is left of its time */
+                e = ask(l); /* Retry within the remaining timeout. */
         if (e != 0)
                 look_failed(l, e);
 }
@@ -284,7 +294,8 @@ static void look_cut(struct look *l)
         look_ended(l, &ending);
 }
 
-/* The time of a look is over, or that of one address: who is connected there stays. */
+/* Handles the timeout of the probe or of its current address. A probe that is already connected keeps its
+ * address. */
 static void look_late(struct look *l)
 {
         struct addresses *a = l->addresses;
@@ -301,7 +312,7 @@ static void look_late(struct look *l)
         }
 }
 
-/* The look goes on, in what is left of its time. */
+/* Continues the probe after the host name lookup, within the remaining timeout. */
 static void on_addresses(void *user, const struct ip *ip, size_t count, const struct ending *failure)
 {
         struct look *l = user;
@@ -313,7 +324,8 @@ static void on_addresses(void *user, const struct ip *ip, size_t count, const st
                 return;
         }
         l->check.ip = ip[0];
-        l->addresses = count == 1 ? NULL : calloc(1, sizeof(*l->addresses)); /* without memory: the first */
+        /* If this fails, only the first address is used. */
+        l->addresses = count == 1 ? NULL : calloc(1, sizeof(*l->addresses));
         if (l->addresses == NULL) {
                 e = ask(l);
         } else {

@@ -1,3 +1,4 @@
+/* Asynchronous host name lookups with c-ares. haven-checker loads this code from haven-check-dns.so. */
 #include "monitor/runner/lookup.h"
 
 #include "monitor/runner/ares_loop.h"
@@ -10,11 +11,11 @@
 
 struct lookup {
         struct ares_loop ares;
-        bool dead; /* being freed: what c-ares says now is of no interest */
+        bool dead; /* The lookup is being freed, so callbacks from c-ares are ignored. */
         bool done;
         struct ip ip[ADDRESSES_MAX];
         size_t count;
-        struct ending failure; /* with none */
+        struct ending failure; /* Valid if `count` is 0. */
         lookup_done_fn *on_done;
         void *user;
 };
@@ -34,7 +35,7 @@ static void cut(struct lookup *l)
 static void judge(int status, struct ending *e)
 {
         switch (status) {
-        case ARES_ESERVFAIL: /* older versions of c-ares report these three as ARES_ECONNREFUSED */
+        case ARES_ESERVFAIL: /* Older versions of c-ares report these three as ARES_ECONNREFUSED. */
         case ARES_EREFUSED:
         case ARES_ENOTIMP:
         case ARES_ETIMEOUT:
@@ -43,7 +44,7 @@ static void judge(int status, struct ending *e)
                 e->reason = REASON_LOCAL;
                 e->detail = ENOMEM;
                 break;
-        case ARES_SUCCESS: /* of another family */
+        case ARES_SUCCESS: /* The name has only addresses of another family. */
         case ARES_ENOTFOUND:
         case ARES_ENODATA: e->reason = REASON_NAME_NOT_FOUND; break;
         default:
@@ -53,7 +54,7 @@ static void judge(int status, struct ending *e)
         }
 }
 
-/* Comes from within c-ares, so nothing is freed here. */
+/* Records the result. This is called from within c-ares, so the lookup must not be freed here. */
 static void on_answer(void *user, int status, int timeouts, struct ares_addrinfo *answer)
 {
         struct lookup *l = user;
@@ -95,14 +96,14 @@ static int begin(uv_loop_t *loop, const char *host, sa_family_t family, span tim
                 return -ENOMEM;
         l->on_done = on_done;
         l->user = user;
-        ares_library_init(ARES_LIB_INIT_ALL); /* counts */
+        ares_library_init(ARES_LIB_INIT_ALL); /* Reference-counted; see on_freed(). */
         r = ares_loop_open(&l->ares, loop, &o, ARES_OPT_TRIES | ARES_OPT_TIMEOUTMS, on_turn, l);
         if (r != 0) {
                 cut(l);
                 return r;
         }
         ares_getaddrinfo(l->ares.channel, host, NULL, &hints, on_answer, l);
-        if (l->done) /* it stood in a file: told from the loop, as everything */
+        if (l->done) /* Found in /etc/hosts, but results must be reported from the event loop. */
                 ares_loop_wake(&l->ares);
         else
                 ares_loop_wait(&l->ares);

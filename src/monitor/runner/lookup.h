@@ -1,7 +1,8 @@
-/* lookup.h - the addresses of a name, before a look at it; by c-ares, asking whom this system asks
- * (/etc/hosts, /etc/resolv.conf), anew for each look: what changed there is seen at once.
+/* Resolves the host name of a check in haven-checker, with c-ares and the system's configuration (/etc/hosts,
+ * /etc/resolv.conf). The name is resolved again before each probe, so changes take effect at once.
  *
- * It lives in the object of the dns checks, so that who names addresses in numbers does not carry it. */
+ * The resolver is in the shared object of the `dns` checks, so that it is not loaded if all checks use IP
+ * addresses. */
 #pragma once
 
 #include "base/ip.h"
@@ -9,20 +10,23 @@
 
 struct lookup;
 
-#define ADDRESSES_MAX 8 /* of a name; more are left out */
+#define ADDRESSES_MAX 8 /* Further addresses of a name are ignored. */
 
-/* `count` of them, and one at least, or none and why. The lookup is gone with the call. */
+/* Receives `count` addresses. If `count` is 0, `failure` has the reason. The lookup is invalid once this is
+ * called. */
 typedef void lookup_done_fn(void *user, const struct ip *ip, size_t count, const struct ending *failure);
 
 struct lookup_kind {
-        /* Addresses of `family`, or with 0 of any, in the order in which RFC 6724 would try them. Calls back
-         * once, from the loop, never from within; it has no time limit, but `timeout` says how soon to ask
-         * again. 0 or a negative errno, and no call follows. */
+        /* Starts a lookup for addresses of `family` (0 for any), sorted according to RFC 6724. `on_done` is
+         * called once from the event loop, never from within this function. The caller enforces the time
+         * limit; `timeout` only determines the retransmission interval. Returns 0, or a negative errno, in
+         * which case `on_done` is not called. */
         int (*begin)(uv_loop_t *loop, const char *host, sa_family_t family, span timeout,
                      lookup_done_fn *on_done, void *user, struct lookup **ret_lookup);
-        /* Ends it without a call. */
+        /* Cancels the lookup without calling `on_done`. */
         void (*cut)(struct lookup *lookup);
 };
 
-/* The object loaded if need be. 0 or a negative errno, and why was logged. */
+/* Finds the resolver, and loads its shared object if necessary. Returns 0, or logs the cause and returns a
+ * negative errno. */
 int lookup_kind_find(const char *object_dir, const struct lookup_kind **ret_kind);

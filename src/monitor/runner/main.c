@@ -1,6 +1,8 @@
-/* main.c - haven-checker: looks at services and tells the core, over descriptor 3, what it sees.
+/* The haven-checker program. It runs the health checks and reports their results to haven-core on file
+ * descriptor 3.
  *
- * Started by the core when there is a check, never by hand. It ends when the core closes the socket. */
+ * Only haven-core starts this program, when it has a check to run. The program exits when haven-core closes
+ * the socket. */
 #include "base/log.h"
 #include "base/privilege.h"
 #include "child/sandbox.h"
@@ -19,7 +21,7 @@
 
 #define CORE_FD 3
 
-/* Directory of this program, where its shared object lies too. */
+/* Gets the directory of this program, which also contains its shared objects. */
 static int own_directory(char *path, size_t size)
 {
         ssize_t n = readlink("/proc/self/exe", path, size - 1);
@@ -81,6 +83,6 @@ int main(int argc, char **argv)
         runner_free(runner);
         poller_free(house.poller);
         uv_run(&loop, UV_RUN_DEFAULT);
-        close(house.commands); /* it ends on that */
+        close(house.commands); /* This makes haven-commands exit. */
         return uv_loop_close(&loop) == 0 ? 0 : 1;
 }

@@ -1,3 +1,4 @@
+/* An edge-triggered epoll instance inside haven-checker's libuv event loop. */
 #include "monitor/runner/poller.h"
 
 #include <errno.h>
@@ -11,7 +12,8 @@
 struct poller {
         uv_poll_t poll;
         int epoll;
-        struct epoll_event event[EVENTS_IN_TURN]; /* of this turn; `ptr` NULL: closed meanwhile */
+        /* The current batch. `data.ptr` is NULL if the socket has since been closed. */
+        struct epoll_event event[EVENTS_IN_TURN];
         int at, count;
 };
 
@@ -76,13 +78,14 @@ void poller_again(struct poller *p, struct polled *polled)
 {
         struct epoll_event wanted = {.events = EVENTS_WANTED, .data.ptr = polled};
 
-        /* changing what is there needs no memory; what is ready then counts as an edge */
+        /* EPOLL_CTL_MOD needs no memory and so cannot fail. It reports a socket that is still ready as a new
+         * edge. */
         (void)epoll_ctl(p->epoll, EPOLL_CTL_MOD, polled->fd, &wanted);
 }
 
 void poller_close(struct poller *p, struct polled *polled)
 {
-        close(polled->fd); /* nobody else has it, so the kernel forgets it here, too */
+        close(polled->fd); /* This is the only reference, so the kernel also removes it from epoll. */
         for (int i = p->at + 1; i < p->count; i++)
                 if (p->event[i].data.ptr == polled)
                         p->event[i].data.ptr = NULL;

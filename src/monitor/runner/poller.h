@@ -1,8 +1,8 @@
-/* poller.h - waits for sockets that live for a moment, as those of most looks do.
+/* Polls the short-lived sockets that most probes in haven-checker use.
  *
- * libuv's own polling tells the kernel of such a socket, and takes it back, some eight times; here it is told
- * once, for both directions, edge by edge (epoll(7), EPOLLET), and closing the socket is all that ends it.
- * The set of them is one descriptor of libuv's loop, and one turn takes all that are ready. */
+ * libuv takes about eight system calls to register and unregister a socket. This poller registers a socket
+ * once, for both directions and edge-triggered (EPOLLET in epoll(7)), and closing the socket unregisters it.
+ * libuv polls only the epoll descriptor, and ready sockets are handled in batches. */
 #pragma once
 
 #include <stdint.h>
@@ -11,24 +11,25 @@
 struct poller;
 struct polled;
 
-/* `events` as in epoll(7): what became possible since the last call. Who reads goes on until there is no
- * more: a short read is the last if neither EPOLLRDHUP, EPOLLHUP nor EPOLLERR came with it. */
+/* `events` are the epoll(7) events since the last call. A reader must continue until no data is left. A short
+ * read is the last one, unless `events` includes EPOLLRDHUP, EPOLLHUP or EPOLLERR. */
 typedef void poller_fn(struct polled *polled, uint32_t events);
 
-/* One socket; whoever owns it has this inside. */
+/* One socket. The owner embeds this struct. */
 struct polled {
         poller_fn *on_ready;
         int fd;
 };
 
-/* 0 or a negative errno. */
+/* Returns 0 or a negative errno. */
 int poller_new(uv_loop_t *loop, struct poller **ret_poller);
-/* When all its sockets are closed. The loop must run once more. */
+/* Frees the poller. All its sockets must have been closed. The event loop must run once more. */
 void poller_free(struct poller *p);
 
-/* From now on `on_ready` is called from the loop. 0 or a negative errno; then `fd` is still the caller's. */
+/* Takes ownership of `fd`, and calls `on_ready` from the event loop when it is ready. Returns 0 or a negative
+ * errno. On error, the caller still owns `fd`. */
 int poller_add(struct poller *p, struct polled *polled, int fd, poller_fn *on_ready);
-/* Calls once more for what is still there: its owner has left some of it for the next turn. */
+/* Requests another call of `on_ready`, because the owner has left data unread for the next iteration. */
 void poller_again(struct poller *p, struct polled *polled);
-/* Closes the socket; no call comes any more. */
+/* Closes the socket. `on_ready` is not called again. */
 void poller_close(struct poller *p, struct polled *polled);

@@ -1,3 +1,4 @@
+/* Decides which probe results haven-checker reports to haven-core, and sends them without blocking. */
 #include "monitor/runner/inside.h"
 
 #include "base/text.h"
@@ -6,8 +7,8 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#define REPORT_EVERY  10   /* looks; so that the core knows how fresh an unchanged state is */
-#define SAID_EVERY_MS 1000 /* a failing check whose words change is reported so often at most */
+#define REPORT_EVERY  10   /* Report at least every this many probes, to show that the state is current. */
+#define SAID_EVERY_MS 1000 /* Minimum time between reports if only the text of a failure changes. */
 
 bool runner_send(struct runner *r, const struct packet *p)
 {
@@ -17,7 +18,7 @@ bool runner_send(struct runner *r, const struct packet *p)
         if (send(r->fd, bytes, n, MSG_DONTWAIT | MSG_NOSIGNAL) != -1)
                 return true;
         if (errno != EAGAIN && errno != ENOBUFS)
-                uv_stop(r->loop); /* the core is gone */
+                uv_stop(r->loop); /* haven-core has gone away. */
         return false;
 }
 
@@ -53,7 +54,8 @@ static void tell(struct look *l)
         runner_want_room(r, true);
 }
 
-/* With others that have as little to say. What a core that does not read misses, it hears ten looks later. */
+/* Adds the check to the batch of unchanged results. If the batch is lost because haven-core is not reading,
+ * the check is reported again ten probes later. */
 static void tell_steady(struct look *l)
 {
         struct packet *p = &l->runner->steady;
@@ -65,8 +67,8 @@ static void tell_steady(struct look *l)
                 runner_send_steady(l->runner);
 }
 
-/* Whether something is new beside state and reason: a failure that is counted, the words that are a weight,
- * and now and then those of a failure. */
+/* Returns true if a report is needed although the state and the reason are unchanged. This applies to
+ * failures that haven-core counts, to a changed weight, and at a limited rate to a changed failure text. */
 static bool is_news(const struct look *l)
 {
         enum finding finding = reason_finding(l->outcome.reason);
@@ -79,7 +81,8 @@ static bool is_news(const struct look *l)
                (finding != FINDING_WORKS && span_between(l->reported, l->at).us >= SAID_EVERY_MS * 1000);
 }
 
-/* Whether the last report is still right in all but the time: the service is up, and it works. */
+/* Returns true if the last report is still correct except for the times: the check is up and the probe has
+ * succeeded. */
 static bool is_steady(const struct look *l)
 {
         return l->verdict.state == VERDICT_UP && reason_finding(l->outcome.reason) == FINDING_WORKS &&
@@ -90,7 +93,7 @@ void look_report(struct look *l, bool changed)
 {
         bool is_due = ++l->unreported >= REPORT_EVERY;
 
-        if (l->waiting) /* the newest is what will be sent */
+        if (l->waiting) /* The pending report will carry the latest result. */
                 return;
         if (is_due && !changed && is_steady(l))
                 tell_steady(l);

@@ -1,3 +1,5 @@
+/* The main loop of haven-checker. It receives START and STOP packets from haven-core, and starts the probes
+ * that are due. */
 #include "monitor/runner/inside.h"
 
 #include "base/log.h"
@@ -9,12 +11,12 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define BEAT_MS           5000 /* the core takes four missing ones for a frozen checker */
+#define BEAT_MS           5000 /* Keepalive interval. After four missed ones, haven-core kills the checker. */
 #define PACKETS_IN_A_TURN 64
-#define LOOKS_IN_A_TURN   64 /* are begun: then those that are answered get theirs */
-#define MOMENT_MS         50 /* by which a busy machine wakes anybody late */
+#define LOOKS_IN_A_TURN   64 /* Probes started per iteration, before responses are handled. */
+#define MOMENT_MS         50 /* Shorter delays are normal on a busy machine and are not counted. */
 
-/* --- time --- */
+/* --- Timing --- */
 
 instant runner_now(struct runner *r)
 {
@@ -47,11 +49,11 @@ static void on_timer(uv_timer_t *timer)
                 r->more_due = ++looks > LOOKS_IN_A_TURN;
                 if (r->more_due)
                         break;
-                look_turn((struct look *)d); /* its first member */
+                look_turn((struct look *)d); /* `due` is the first member. */
         }
 }
 
-/* Before the loop waits: the timer is set to what is due first. */
+/* Sets the timer to the earliest deadline before the event loop blocks. */
 static void on_prepare(uv_prepare_t *prepare)
 {
         struct runner *r = prepare->data;
@@ -80,17 +82,17 @@ static void on_beat(uv_timer_t *timer)
         runner_send_steady(r);
 }
 
-/* --- what the core says --- */
+/* --- Packets from haven-core --- */
 
 static void abort_without_memory(uint32_t id)
 {
         log_error("checker: cannot run a health check (internal ID %u): out of memory; haven-checker is "
                   "exiting and will be restarted automatically",
                   id);
-        abort(); /* to be started again with what is wanted, rather than go on without it */
+        abort(); /* A restart restores all checks, whereas continuing would lose this one. */
 }
 
-/* False if the core sent a definition that is none. */
+/* Starts or replaces a check. Returns false if the definition is invalid. */
 static bool runner_start(struct runner *r, const struct packet *p)
 {
         struct look *old = table_take(&r->checks, p->id), *l = calloc(1, sizeof(*l));
@@ -103,7 +105,7 @@ static bool runner_start(struct runner *r, const struct packet *p)
         l->verdict = p->verdict;
         l->count = p->count;
         l->outcome.failures = p->outcome.failures;
-        l->outcome.reason = REASON_NOT_YET; /* differs from all that come, so the first is reported */
+        l->outcome.reason = REASON_NOT_YET; /* Makes the first result count as a change. */
         l->place = old == NULL ? look_place(r->started++) : old->place;
         look_free(old);
         if (check_decode(p->check, p->check_size, &l->check) != 0 ||
@@ -115,7 +117,7 @@ static bool runner_start(struct runner *r, const struct packet *p)
         return true;
 }
 
-/* False when the core has closed, or says what it must not. */
+/* Handles one packet. Returns false if haven-core has closed the socket or sent an invalid packet. */
 static bool receive_packet(struct runner *r, bool *ret_more)
 {
         uint8_t bytes[PACKET_MAX];
@@ -157,7 +159,7 @@ void runner_want_room(struct runner *r, bool wanted)
         uv_poll_start(&r->poll, UV_READABLE | (wanted ? UV_WRITABLE : 0), on_socket);
 }
 
-/* --- its life --- */
+/* --- Creation and destruction --- */
 
 int runner_new(const struct probe_house *house, int fd, const char *object_dir, struct runner **ret_runner)
 {
