@@ -1,4 +1,5 @@
-/* above.c - what has a disk on this machine and is no mount of it: devices that lie on it. */
+/* The part of haven-mount that finds the device-mapper devices on top of a disk. They keep the disk busy
+ * although it is not mounted. */
 #include "mount/layers.h"
 
 #include "base/text.h"
@@ -9,7 +10,8 @@
 
 #define TABLE "/etc/crypttab"
 
-/* The identity of a mapped device begins with who has made it. */
+/* Returns true if the device-mapper UUID begins with `maker`, the prefix of the subsystem that created the
+ * device. */
 static bool is_made_by(const char *maker, dev_t device)
 {
         char identity[NAME_MAX];
@@ -43,7 +45,7 @@ bool above_describe(dev_t number, char *text, size_t size)
         return true;
 }
 
-/* crypttab(5): the name is the first word of a line. */
+/* Returns true if /etc/crypttab lists `name`, which is the first word of a line (crypttab(5)). */
 static bool is_opened_at_boot(const char *name)
 {
         char line[4096], word[NAME_MAX];

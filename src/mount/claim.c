@@ -1,3 +1,4 @@
+/* Builds and compares the keys that haven-mount uses for SCSI reservations and disk heartbeats. */
 #include "mount/claim.h"
 
 #include "base/text.h"
@@ -9,7 +10,7 @@
 #define CLUSTER_AT  48
 #define EPOCH       ((1ULL << NODE_AT) - 1)
 #define NUMBER_BITS 24
-#define AUTHOR_BITS 6 /* of an epoch's number, which are the same in all of a term */
+#define AUTHOR_BITS 6 /* The low bits of an epoch's number, which are constant within a term. */
 
 uint64_t claim_read(const char *text)
 {

@@ -1,26 +1,31 @@
-/* claim.h - what this node writes on a disk that it reserves: a key of eight bytes that says whose it is and
- * by which right, so that a node that was thought dead and wakes finds that another has a newer one.
+/* A claim is the 8-byte key with which haven-mount reserves a disk. The key identifies the node and its
+ * assignment of the group. A node that was declared failed and then resumes can therefore see that another
+ * node has a newer claim.
  *
  *     cluster 16 bits | node 4 | term 20 | number in the term 24
  *
- * Term and number are the epoch under which the group was given to the node (docs/safety.md, 5): each owner has
- * one that is higher than all before, also after a reboot. A term ends with an election: 20 bits are enough. */
+ * The term and the number form the epoch in which the group was assigned to the node (docs/safety.md, 5).
+ * Each owner has a higher epoch than all earlier owners, even after a reboot. The term increases only with an
+ * election, so 20 bits are enough. */
 #pragma once
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 
-/* "CLUSTER.NODE.TERM.N" in numbers, as havend gives it. 0: it is none. */
+/* Converts the numbers "CLUSTER.NODE.TERM.N", which haven-core passes, to a key. Returns 0 if `text` has
+ * another format. */
 uint64_t claim_read(const char *text);
 
 enum claim_kind {
         CLAIM_OURS,
-        CLAIM_OLDER,   /* of this cluster, and over: whoever had it has let go, or may be shut out */
-        CLAIM_NEWER,   /* of this cluster: ours is over */
-        CLAIM_FOREIGN, /* nobody of this cluster wrote it */
+        CLAIM_OLDER,   /* An outdated claim of this cluster, which may be preempted. */
+        CLAIM_NEWER,   /* A newer claim of this cluster, so this node's claim is outdated. */
+        CLAIM_FOREIGN, /* Not written by a node of this cluster. */
 };
+/* Classifies the key `other` relative to this node's key. */
 enum claim_kind claim_judge(uint64_t ours, uint64_t other);
 
-/* The name of the node that wrote it: `nodes` has them in order, between blanks. */
+/* Stores the name of the node that wrote `key` in `name`. `nodes` is the space-separated list of node names,
+ * ordered by number. */
 void claim_name(uint64_t key, const char *nodes, char *name, size_t size);

@@ -1,3 +1,4 @@
+/* The part of haven-mount that opens, closes and tests LUKS devices with cryptsetup. */
 #include "mount/layers.h"
 
 #include "agent/agent.h"
@@ -16,17 +17,17 @@
 #include <unistd.h>
 
 #define PROGRAM   "/sbin/cryptsetup"
-#define WRONG_KEY 2  /* its exit status */
-#define WORDS_MAX 64 /* of the command that prints the key */
-#define RETEST_S  60 /* after a test of the key that ended without a decision */
+#define WRONG_KEY 2  /* Exit status of cryptsetup. */
+#define WORDS_MAX 64 /* Maximum number of arguments in `key-command`. */
+#define RETEST_S  60 /* Delay before an inconclusive key test is repeated. */
 #define TEST_NICE 5
 
 /* The last test of a key file, as stored in the run directory. It contains no part of the key. */
 struct key_test {
         struct {
-                uint64_t device, inode, size, changed_s, changed_ns; /* of the key file */
-                uint8_t header
-                        [CRYPT_HEADER]; /* has the key slots of LUKS1, or the checksum of the LUKS2 metadata */
+                uint64_t device, inode, size, changed_s, changed_ns; /* Identify the key file. */
+                /* Contains the key slots of LUKS1, or the checksum of the LUKS2 metadata. */
+                uint8_t header[CRYPT_HEADER];
         } input;
         int64_t time_s;
         int64_t status;
@@ -55,7 +56,8 @@ static void __attribute__((noreturn)) print_key(const struct work *w, int output
         _exit(127);
 }
 
-/* What it prints goes to cryptsetup, and nowhere else. Returns where that reads it; 0: the key is in a file. */
+/* Starts `key-command` with its output connected to a pipe that only cryptsetup reads. Returns the read end,
+ * or 0 if the key is in a file. */
 static int start_key_command(const struct work *w, pid_t *ret_pid)
 {
         int key[2];
@@ -111,8 +113,9 @@ void crypt_open(const struct work *w, const char *name)
              w->device, said[0] ? said : "cryptsetup printed no error message");
 }
 
-/* Deriving a key can take seconds and a gigabyte of memory. The node therefore runs one test at a time, and the test is
- * the first process to be killed if memory runs out. Returns the lock, or -1. */
+/* Prepares for a key test. Deriving a key can take seconds and a gigabyte of memory. The node therefore runs
+ * one test at a time, and the test is the first process to be killed if memory runs out. Returns the
+ * descriptor of the lock, or -1. */
 static int begin_key_test(const struct work *w)
 {
         char path[PATH_MAX];
@@ -132,7 +135,8 @@ static int begin_key_test(const struct work *w)
         return fd;
 }
 
-/* Without locks, cryptsetup does not repair a damaged header, and so never writes to the device. */
+/* Tests the key. With --disable-locks, cryptsetup does not repair a damaged header, and so never writes to
+ * the device. */
 static void run_key_test(const struct work *w, struct key_test *test)
 {
         char *argv[] = {PROGRAM,
@@ -169,7 +173,8 @@ bool crypt_key_works(const struct work *w, const uint8_t header[static CRYPT_HEA
         struct stat st;
         struct key_test last;
 
-        /* havend reports a missing file or program itself. Reading a pipe or a socket could consume the key. */
+        /* haven-core itself reports a missing file or program. Reading a pipe or a socket could consume the
+         * key. */
         if (stat(w->key, &st) == -1 || !S_ISREG(st.st_mode) || access(PROGRAM, X_OK) == -1)
                 return true;
         struct key_test test = {.input = {.device = st.st_dev,
@@ -183,7 +188,8 @@ bool crypt_key_works(const struct work *w, const uint8_t header[static CRYPT_HEA
                 test = last;
         } else {
                 run_key_test(w, &test);
-                (void)file_replace(path, &test, sizeof(test), 0600); /* otherwise the test is repeated */
+                /* On failure, the test is repeated next time. */
+                (void)file_replace(path, &test, sizeof(test), 0600);
         }
         text_format(said, SAID, "%.*s", SAID - 1, test.said);
         return test.status == 0;

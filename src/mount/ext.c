@@ -1,3 +1,4 @@
+/* Parses the superblock and the multiple mount protection block of ext2, ext3 and ext4 for haven-mount. */
 #include "mount/ext.h"
 
 #include <endian.h>
@@ -6,9 +7,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#define BLOCK 4096 /* for O_DIRECT on any disk */
+#define BLOCK 4096 /* A valid O_DIRECT size on any disk. */
 
-/* Of the superblock, which begins at 1024. */
+/* Offsets in the superblock, which begins at byte 1024. */
 enum {
         MOUNTS = 0x34,
         MOUNTS_MAX = 0x36,
@@ -28,11 +29,11 @@ enum {
 #define HAS_JOURNAL 0x4
 #define HAS_MMP     0x100
 
-/* Of the guard's block. */
+/* Offsets in the MMP block. */
 enum { MMP_SEQUENCE = 4, MMP_TIME = 8, MMP_NODE = 16 };
 #define MMP_MAGIC       0x004d4d50
 #define MMP_CLEAN       0xff4d4d50u
-#define MMP_INTERVAL_OF 5 /* the kernel's, where the file system has none */
+#define MMP_INTERVAL_OF 5 /* The kernel's default interval, in seconds. */
 
 static uint16_t half(const uint8_t *at)
 {

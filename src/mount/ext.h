@@ -1,7 +1,8 @@
-/* ext.h - what an ext2, ext3 or ext4 file system says of itself while it is not mounted here.
+/* Reads the on-disk state of an ext2, ext3 or ext4 file system that is not mounted on this node. Used by
+ * haven-mount.
  *
- * Its guard, multiple mount protection, is a block that whoever has it mounted writes every few seconds: the
- * kernel's fs/ext4/mmp.c and ext4.h have the layout. */
+ * With multiple mount protection (MMP), the host that has the file system mounted rewrites a special block
+ * every few seconds. The kernel's fs/ext4/mmp.c and ext4.h define the layout. */
 #pragma once
 
 #include <stdbool.h>
@@ -10,13 +11,15 @@
 #define EXT_NODE 65
 
 struct ext {
-        bool mmp;          /* it has that guard, */
-        uint32_t sequence; /* whose number or time changes while somebody has it mounted, or checks it; */
+        bool mmp; /* Multiple mount protection is enabled. */
+        /* `sequence` or `time` changes while the file system is mounted or being checked. */
+        uint32_t sequence;
         uint64_t time;
-        unsigned interval;    /* in seconds: so often */
-        char owner[EXT_NODE]; /* the host that has it mounted, or had when it died; "": nobody */
-        bool asks_for_check;  /* it has found a fault in itself, or its time for a check has come */
+        unsigned interval;    /* Seconds between updates of the MMP block. */
+        char owner[EXT_NODE]; /* The host that has it mounted or had it mounted when it crashed, or empty. */
+        bool asks_for_check;  /* The file system has errors, or its periodic check is due. */
 };
 
-/* Past every cache. False: it is another file system, or cannot be read. */
+/* Reads the state from `fd`, which should be opened with O_DIRECT. Returns false if the device has another
+ * file system or cannot be read. */
 bool ext_read(int fd, struct ext *ret_ext);

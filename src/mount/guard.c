@@ -1,3 +1,5 @@
+/* The part of haven-mount that verifies, before mounting, that no other host has the file system mounted. It
+ * also describes how the disk is protected from a second mount. */
 #include "agent/agent.h"
 #include "base/text.h"
 #include "mount/ext.h"
@@ -12,7 +14,7 @@
 #include <string.h>
 #include <unistd.h>
 
-/* "shop1" and "shop1.example.org" are one machine. */
+/* Compares host names, treating "shop1" and "shop1.example.org" as equal. */
 static bool is_host(const char *word, size_t n, const char *host)
 {
         size_t m = strlen(host);
@@ -31,7 +33,7 @@ bool names_host(const char *list, const char *host)
         return false;
 }
 
-/* By a reservation: whoever had it mounted can write nothing. */
+/* Returns true if a SCSI reservation prevents the previous owner from writing. */
 static bool is_shut_out(const struct work *w)
 {
         return w->claim && !w->lease[0];
@@ -39,7 +41,8 @@ static bool is_shut_out(const struct work *w)
 
 enum sight { WRITTEN, STILL, UNMOUNTED };
 
-/* For longer than whoever has it mounted leaves it alone. */
+/* Watches the MMP block for longer than its update interval, to see whether another host is still writing
+ * it. */
 static enum sight watch(int device, const struct ext *before)
 {
         struct ext now;
@@ -52,14 +55,15 @@ static enum sight watch(int device, const struct ext *before)
         return now.sequence == before->sequence && now.time == before->time ? STILL : WRITTEN;
 }
 
-/* Both must be true: the cluster has proof that its owner is gone, and nobody writes. A reservation sees to
- * both. */
+/* Clears the MMP marker that a failed host has left. This requires both that the cluster has proof that the
+ * host is off, and that the MMP block no longer changes. A SCSI reservation makes both conditions
+ * unnecessary. */
 static void free_from_dead(const struct work *w, int device, const struct ext *e)
 {
         char said[SAID];
         char *argv[] = {"/sbin/tune2fs", "-f", "-E", "clear_mmp", (char *)w->source, NULL};
 
-        /* whom the disk shuts out writes nothing: there is nothing to be watched */
+        /* A host that the reservation excludes cannot write, so there is no need to watch. */
         enum sight sight = is_shut_out(w) ? STILL : watch(device, e);
         if (sight == UNMOUNTED)
                 return;
@@ -68,7 +72,7 @@ static void free_from_dead(const struct work *w, int device, const struct ext *e
                      "%s is mounted on host %s, which is still writing to it; unmount it on that host first",
                      w->device, e->owner);
         if (!is_shut_out(w) && !names_host(w->gone, e->owner)) {
-                /* the kernel asks for itself, and takes its time */
+                /* Leave the marker in place. The kernel then performs its own, slower MMP check. */
                 fprintf(stderr,
                         "%s was not unmounted cleanly by %s; the kernel is checking whether the file system is still in use\n",
                         w->device, e->owner);
@@ -106,7 +110,7 @@ void guard_pass(const struct work *w, int device, char text[static GUARD_TEXT])
                                : "");
 }
 
-/* For `haven check`: what this disk could do for its guard. Nothing is changed. */
+/* Prints, for `haven check`, which protection the disk supports. Changes nothing. */
 void guard_describe(const struct work *w)
 {
         struct paths p = {0};

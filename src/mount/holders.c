@@ -1,3 +1,4 @@
+/* The part of haven-mount that searches /proc for the users of a file system. */
 #include "mount/holders.h"
 
 #include "base/file.h"
@@ -24,7 +25,7 @@
 
 #define PROC_PATH 64
 
-static ino_t last_namespace; /* of the subtree that view_of() has cached; 0: unknown */
+static ino_t last_namespace; /* Namespace of the subtree that view_of() has cached, or 0. */
 
 static ino_t namespace_of(pid_t pid)
 {
@@ -35,8 +36,9 @@ static ino_t namespace_of(pid_t pid)
         return stat(path, &st) == 0 ? st.st_ino : 0;
 }
 
-/* Most processes share one namespace, and its list is long. The caller's own list is used for that namespace, because a
- * process in a chroot sees only a part of it. Valid until the next call. */
+/* Returns the mounts of `device` in the namespace of `pid`. The result is valid until the next call. It is
+ * cached, because most processes share one namespace with a long mount table. The caller's own table is used
+ * for the caller's namespace, because a process in a chroot sees only a part of it. */
 static const struct subtree *view_of(pid_t pid, dev_t device)
 {
         static struct subtree last;
@@ -75,7 +77,8 @@ static bool holds_descriptor(pid_t pid, const struct subtree *v)
         return found;
 }
 
-/* Other users of a submount's file system do not count: it may be a bind mount of /usr. */
+/* Returns true if the file is inside a submount. The path must match too, because other users of the
+ * submount's file system do not count: it may be a bind mount of /usr. */
 static bool is_in_submount(const struct subtree *v, dev_t device, const char *path)
 {
         for (size_t i = 0; v && i < v->count; i++)
@@ -84,7 +87,8 @@ static bool is_in_submount(const struct subtree *v, dev_t device, const char *pa
         return false;
 }
 
-/* A program that runs from there, a library, a mapped file. `v` may be NULL. */
+/* Returns true if the process has mapped a file from there, such as its executable or a library. `v` may be
+ * NULL. */
 static bool holds_mapping(pid_t pid, dev_t device, const struct subtree *v)
 {
         char path[PROC_PATH], line[PATH_MAX + 128];
@@ -102,7 +106,8 @@ static bool holds_mapping(pid_t pid, dev_t device, const struct subtree *v)
         return found;
 }
 
-/* The path alone says whether it is worth a look: what lies elsewhere is left untouched. */
+/* Returns true if the process's "cwd" or "root" is in the subtree. The path is compared first, so that
+ * directories elsewhere are not accessed. */
 static bool holds_directory(pid_t pid, const char *which, const struct subtree *v)
 {
         char path[PROC_PATH], target[PATH_MAX];
@@ -140,7 +145,8 @@ static bool holds(pid_t pid, dev_t device)
                                 sockets_match(pid, is_in_view, v));
 }
 
-/* A virtual machine uses a loop device without mounting it. */
+/* Returns true if the process has the block device open. A virtual machine uses a loop device in this way,
+ * without mounting it. */
 static bool holds_device_node(pid_t pid, dev_t device)
 {
         char path[PROC_PATH], target[sizeof("/dev/") - 1];
@@ -160,7 +166,8 @@ static bool holds_device_node(pid_t pid, dev_t device)
         return found;
 }
 
-/* By what the file says of itself, without asking a server for it, which might hang. */
+/* Returns true if the file is on `device`. Uses only cached attributes, because asking a file server might
+ * hang. */
 static bool lies_on(int directory, const char *name, dev_t device)
 {
         struct statx st;
@@ -169,7 +176,7 @@ static bool lies_on(int directory, const char *name, dev_t device)
                is_on_device(&st, &device);
 }
 
-/* One that is out of sight is in no list of mounts. */
+/* Returns true if the process uses a lazily unmounted file system, which appears in no mount table. */
 static bool holds_unseen(pid_t pid, dev_t device)
 {
         char path[PROC_PATH];
@@ -204,7 +211,7 @@ static size_t find(dev_t device, bool (*is_holder)(pid_t pid, dev_t device),
         struct dirent *entry;
         size_t count = 0;
 
-        last_namespace = 0; /* what is mounted has changed since */
+        last_namespace = 0; /* Invalidate the cache, because the mounts may have changed. */
         while (d && count < HOLDERS_MAX && (entry = readdir(d))) {
                 pid_t pid = atoi(entry->d_name);
                 if (pid <= 1 || pid == getpid() || !is_holder(pid, device))
@@ -232,7 +239,7 @@ size_t holders_of_node(dev_t device, struct holder ret_list[static HOLDERS_MAX])
         return find(device, holds_device_node, ret_list);
 }
 
-/* --- other mount namespaces --- */
+/* --- Other mount namespaces --- */
 
 static bool is_known(const ino_t *known, size_t count, ino_t namespace)
 {
@@ -266,7 +273,8 @@ size_t holders_apart(dev_t device, struct holder ret_list[static HOLDERS_MAX])
         return count;
 }
 
-/* In a child: it sees nothing else any more. */
+/* Enters the namespace and unmounts one mount. Must run in a child process, because the change is permanent.
+ * Returns a positive errno or 0. */
 static int unmount_in(int namespace, int root, const struct subtree *v)
 {
         char failed[PATH_MAX];
@@ -319,13 +327,14 @@ void holder_signal(const struct holder *h, dev_t device, int number)
 
         if (fd == -1)
                 return;
-        /* asked after the descriptor is held: the number cannot come to mean another process now */
+        /* Check again after opening the pidfd, so that the signal cannot reach a process that has reused the
+         * PID. */
         if (holds(h->pid, device) || holds_unseen(h->pid, device) || holds_device_node(h->pid, device))
                 syscall(SYS_pidfd_send_signal, fd, number, NULL, 0);
         close(fd);
 }
 
-/* --- the kernel --- */
+/* --- Use by the kernel --- */
 
 static bool find_loop(const char *point, char *text, size_t size)
 {
@@ -349,7 +358,7 @@ static bool find_loop(const char *point, char *text, size_t size)
         return is;
 }
 
-/* Files whose lines begin with a path. */
+/* Searches the file `list`, whose lines begin with a path, for a path below `point`. */
 static bool find_line(const char *list, const char *point, const char *what, char *text, size_t size)
 {
         char line[PATH_MAX + 256];

@@ -1,6 +1,8 @@
-/* holders.h - who keeps a file system from being unmounted: processes that use it or a mount below it.
- * They are told by the numbers of its mounts, not by paths, and no file of another file system is touched,
- * which might hang. */
+/* Finds the processes ("holders") that prevent haven-mount from unmounting a file system, because they use it
+ * or a mount below it.
+ *
+ * Holders are identified by mount IDs instead of paths. No file on another file system is accessed, because
+ * that might hang. */
 #pragma once
 
 #include <stdbool.h>
@@ -15,20 +17,22 @@ struct holder {
         char name[HOLDER_NAME];
 };
 
-/* Never process 1 and never the caller. Returns how many there are, HOLDERS_MAX at most. */
+/* Finds the holders of the file system on `device`, except process 1 and the caller. Returns their number, at
+ * most HOLDERS_MAX. */
 size_t holders_find(dev_t device, struct holder ret_list[static HOLDERS_MAX]);
-/* The same of one that is mounted nowhere any more, and lives on for those who have files open. */
+/* Like holders_find(), for a file system that was lazily unmounted but still has open files. */
 size_t holders_left(dev_t device, struct holder ret_list[static HOLDERS_MAX]);
-/* Processes that have the block device itself open. */
+/* Finds the processes that have the block device itself open. */
 size_t holders_of_node(dev_t device, struct holder ret_list[static HOLDERS_MAX]);
-/* One process of each other mount namespace that has it mounted: of containers, and of services that see the
- * machine's file systems in a way of their own. */
+/* Finds one process in each other mount namespace that has the file system mounted, such as a container or a
+ * service with private mounts. */
 size_t holders_apart(dev_t device, struct holder ret_list[static HOLDERS_MAX]);
-/* Unmounts it in that namespace. 0 or a negative errno; -EBUSY: a process in there holds a file of it. */
+/* Unmounts the file system in the mount namespace of `h`. Returns 0 or a negative errno, which is -EBUSY if a
+ * process in that namespace still uses it. */
 int holder_unmount(const struct holder *h, dev_t device);
-/* Sends the signal if that process holds a file of it still. */
+/* Sends the signal `number` if the process still uses the file system or the device. */
 void holder_signal(const struct holder *h, dev_t device, int number);
 
-/* What the kernel itself holds below `point`, for people: a loop device, swap, an export of NFS. False:
- * nothing that can be found. */
+/* Describes in `text` how the kernel itself uses a file below `point`: as a loop device, as swap space or as
+ * an NFS export. Returns false if no such use is found. */
 bool holders_in_kernel(const char *point, char *text, size_t size);

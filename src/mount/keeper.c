@@ -1,3 +1,5 @@
+/* The keeper is a background process of haven-mount that maintains the SCSI reservation or the disk heartbeat
+ * while the file system is mounted. This file also selects between those two mechanisms. */
 #include "mount/reservation.h"
 
 #include "agent/agent.h"
@@ -14,10 +16,10 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-#define LOOK       500000 /* us between looks */
-#define LEASE_LOOK 250000 /* the same of a lease: each is a sign of life, for which others wait */
+#define LOOK       500000 /* Microseconds between checks of a reservation. */
+#define LEASE_LOOK 250000 /* Microseconds between disk heartbeats, which other machines watch for. */
 #define LOCK_TRIES 5
-#define END_MAX    20 /* tenths of a second until it has ended; longer means stuck at the disk */
+#define END_MAX    20 /* Tenths of a second to wait for the keeper to exit. Longer means a hung disk. */
 
 void claim_take(const struct work *w)
 {
@@ -40,7 +42,7 @@ void claim_give(const struct work *w)
                 reservation_give(w);
 }
 
-/* A file whose lock it has for as long as it lives, with its pid in it. */
+/* Opens the file that contains the keeper's PID. The keeper holds a lock on it while it runs. */
 static int open_lock(const struct work *w)
 {
         char path[PATH_MAX];
@@ -56,14 +58,14 @@ static void __attribute__((noreturn)) keep(const struct work *w)
 
         setsid();
         (void)!chdir("/");
-        close_range(3, ~0U, 0); /* the lock of whoever started us, for one */
+        close_range(3, ~0U, 0); /* This includes the parent's lock on the record. */
         int null = open("/dev/null", O_RDWR);
         for (int fd = 0; fd < 3; fd++)
                 dup2(null, fd);
         int lock = open_lock(w), n = snprintf(pid, sizeof(pid), "%d\n", getpid());
         for (int i = 0; lock != -1 && flock(lock, LOCK_EX | LOCK_NB) == -1; i++) {
                 if (i == LOCK_TRIES)
-                        _exit(1); /* another one has it; who only asks lets go at once */
+                        _exit(1); /* Another keeper is running. A mere test of the lock is brief. */
                 usleep(LOOK / LOCK_TRIES);
         }
         if (lock == -1 || ftruncate(lock, 0) == -1 || pwrite(lock, pid, (size_t)n, 0) != n)

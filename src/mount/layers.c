@@ -1,3 +1,5 @@
+/* The part of haven-mount that inspects device-mapper devices in sysfs, and opens and closes the LVM and LUKS
+ * layers in order. */
 #include "mount/layers.h"
 
 #include "agent/agent.h"
@@ -11,10 +13,11 @@
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 
-#define OURS "haven-" /* begins the names of what we have decrypted */
-#define LVM  "LVM-"   /* begins the identity of a volume */
+#define OURS "haven-" /* Name prefix of the LUKS mappings that haven opens. */
+#define LVM  "LVM-"   /* UUID prefix of a logical volume. */
 
-/* What the kernel says of a mapped device: its "name", or "uuid", which tells who has made it. "" where it is none. */
+/* Reads the attribute "name" or "uuid" of a mapped device. The UUID's prefix shows which subsystem created
+ * the device. Returns "" if the device is not mapped. */
 static const char *mapped(dev_t number, const char *what, char text[static NAME_MAX])
 {
         char path[PATH_MAX];
@@ -75,7 +78,7 @@ dev_t layers_neighbour(dev_t of, const char *which, size_t i)
         return found;
 }
 
-/* Volumes of some kinds lie on hidden ones. */
+/* Returns the disk below a volume. Some types of volume are built on hidden volumes, which are skipped. */
 static dev_t below(dev_t number)
 {
         dev_t disk = layers_neighbour(number, "slaves", 0);

@@ -1,6 +1,8 @@
-/* layers.h - what may lie between a disk and the file system on it: a volume of LVM, and the encryption of LUKS over that or over the
- * disk itself. They are opened before it is mounted and closed when it is unmounted: what a machine remembers of them is wrong as soon
- * as another one has them. */
+/* The layers between a disk and its file system: an LVM logical volume, and LUKS encryption on top of the
+ * volume or the disk.
+ *
+ * haven-mount opens the layers before mounting and closes them after unmounting, because the state that a
+ * machine caches for them is outdated as soon as another machine uses the disk. */
 #pragma once
 
 #include "mount/mount.h"
@@ -9,50 +11,61 @@
 
 #define VOLUME_NAME 260
 
-/* What LVM says of one; {0}: the device is none. */
+/* A logical volume as LVM reports it. All zero if the device is not one. */
 struct volume {
-        char name[VOLUME_NAME]; /* "shop/data" */
-        char owner
-                [VOLUME_NAME]; /* the system ID of its group: the one machine that may use it; "": each may */
+        char name[VOLUME_NAME]; /* For example "shop/data". */
+        /* The system ID of the volume group, which names the only machine that may use it. Empty if any
+         * machine may. */
+        char owner[VOLUME_NAME];
 };
 
-/* volume.c: asks LVM whether `device` is one, also where it is not active and has no device yet. By another name than
- * /dev/GROUP/NAME or /dev/mapper/GROUP-NAME a volume is left as it is. */
+/* Asks LVM whether `device` is a logical volume, even an inactive one that has no device node. Only the names
+ * /dev/GROUP/NAME and /dev/mapper/GROUP-NAME are recognized; under any other name, a volume is treated as a
+ * plain disk. */
 bool volume_find(const char *device, struct volume *ret_volume);
-/* The disk on which it lies; fails where there are several, of which a reservation would guard one. */
+/* Returns the disk that contains the volume. Fails if the volume spans several disks, because a reservation
+ * protects only one. */
 dev_t volume_disk(const struct volume *v);
-/* Makes it this machine's, and active, with what stands on the disk by now. LVM may write there: it is guarded before. */
+/* Takes over the volume group and activates the volume with the current metadata from the disk. LVM may write
+ * to the disk, so the reservation or disk heartbeat must be in place first. */
 void volume_open(const struct work *w, const struct volume *v);
-/* `name` as the kernel has it: "shop-data". False, with the reason in `said`: somebody uses it. */
+/* Deactivates a volume. `name` is its device-mapper name, such as "shop-data". Returns false with the reason
+ * in `said`, typically because the volume is in use. */
 bool volume_close(const char *name, char said[static SAID]);
 
-/* crypt.c: decrypts `device` as /dev/mapper/NAME, with the key of the settings. */
+/* Returns true if a LUKS key is configured. */
 bool crypt_is_wanted(const struct work *w);
+/* Opens the LUKS device as /dev/mapper/NAME with the configured key. */
 void crypt_open(const struct work *w, const char *name);
-/* Tests the key file without unlocking the device. Returns false, with the reason in `said`, if the key would not work. `header` is
- * the beginning of the device. The result is reused until the key file or the header changes. */
 #define CRYPT_HEADER 1024
+/* Tests the key file without unlocking the device. Returns false, with the reason in `said`, if the key would
+ * not work. `header` is the beginning of the device. The result is reused until the key file or the header
+ * changes. */
 bool crypt_key_works(const struct work *w, const uint8_t header[static CRYPT_HEADER], char said[static SAID]);
 bool crypt_close(const char *name, char said[static SAID]);
 
-/* layers.c: which mapped device it is, for volumes get each other's numbers; "": it is none. */
+/* Returns the device-mapper UUID of a device, or "" if it is not a mapped device. Device numbers are reused,
+ * so only the UUID identifies a volume. */
 const char *layers_identity(dev_t number, char text[static NAME_MAX]);
-/* Its name below /dev/mapper; "": it is none. */
+/* Returns the device's name in /dev/mapper, or "" if it is not a mapped device. */
 const char *layers_name(dev_t number, char text[static NAME_MAX]);
-/* The device that lies directly above ("holders") or below it ("slaves") and comes after `i` others; 0: there are no more. */
+/* Returns the i-th device directly above (`which` is "holders") or below ("slaves") the device `of`, or 0 if
+ * there are no more. */
 dev_t layers_neighbour(dev_t of, const char *which, size_t i);
-/* Whether LVM has made the device. */
+/* Returns true if the device is an LVM volume. */
 bool layers_is_volume(dev_t number);
-/* `number` is that of the disk or volume. Where haven has decrypted it, `source` and `number` become those of what can be mounted. */
+/* If haven has opened a LUKS mapping on the disk or volume `w->number`, sets `w->source` and `w->number` to
+ * that mapping. */
 void layers_find(struct work *w);
-/* Opens what there is, up to what can be mounted. */
+/* Activates the volume and opens the LUKS device, as far as they are configured. */
 void layers_open(struct work *w, const struct volume *v);
-/* Closes all down to the disk, whose number `number` is then. Fails while somebody uses what is decrypted; of a volume that stays
- * active for somebody else it only tells. */
+/* Closes all layers and sets `w->number` to the underlying disk. Fails if the LUKS mapping is in use. If a
+ * volume is in use and stays active, this is only reported. */
 void layers_close(struct work *w);
 
-/* above.c: which device lies on this one, and what a person does about it. False: none. */
+/* Describes in `text` the mapped device on top of `number`, and what the operator should do about it. Returns
+ * false if there is none. */
 bool above_describe(dev_t number, char *text, size_t size);
-/* /etc/crypttab has it decrypted at each boot: that is closed, for what is seen there is old once another node has written. What somebody uses,
- * or has opened by hand, stays. */
+/* Closes a LUKS mapping that /etc/crypttab has opened at boot, because its cached data is outdated once
+ * another node has written. A mapping that is in use or was opened by hand stays open. */
 void above_close(const struct work *w);

@@ -1,3 +1,4 @@
+/* The part of haven-mount that acquires, renews and releases the disk heartbeat. */
 #include "mount/lease.h"
 
 #include "agent/agent.h"
@@ -12,15 +13,15 @@
 #include <unistd.h>
 
 #define BLOCK       4096
-#define BLANK       (1 << 20) /* where something else would show itself: no file system begins later */
-#define SILENT      1250000   /* us without a sign of life, of which there are four a second */
-#define OTHERS_COME 300000    /* us: of two who find it free at once, the later one is seen */
+#define BLANK       (1 << 20) /* Every file system has data within this many bytes. */
+#define SILENT      1250000   /* Microseconds without a heartbeat until its writer counts as gone. */
+#define OTHERS_COME 300000 /* Microseconds to wait for the write of a machine that claims it concurrently. */
 
 static const uint8_t magic[8] = {'H', 'A', 'V', 'E', 'N', 'L', 'S', 'E'};
 
-/* All in one sector, which is written whole or not at all. */
+/* The heartbeat record. It fits into one sector, which is written atomically. */
 struct sign {
-        uint64_t claim; /* 0: nobody */
+        uint64_t claim; /* 0 if the partition is free. */
         uint64_t count;
 };
 
@@ -142,7 +143,8 @@ void lease_take(const struct work *w)
         close(fd);
 }
 
-/* Others see a sign when the disk has it in its cache: to wait until that is written out would be silence where the disk is busy. */
+/* The heartbeat is written without O_SYNC. Other machines see it as soon as it is in the disk's cache, and
+ * waiting for a flush on a busy disk would look like missed heartbeats. */
 enum reservation_state lease_hold(const struct work *w, int *device, char who[static RESERVATION_WHO])
 {
         struct sign sign;
@@ -154,13 +156,14 @@ enum reservation_state lease_hold(const struct work *w, int *device, char who[st
                 claim_name(sign.claim, w->nodes, who, RESERVATION_WHO);
                 return RESERVATION_LOST;
         }
-        bool foreign = found == FOUND_OTHER && !lease_is_blank(*device); /* never overwritten */
+        /* Foreign data is never overwritten. */
+        bool foreign = found == FOUND_OTHER && !lease_is_blank(*device);
         if (found != FOUND_ERROR && !foreign &&
             write_sign(*device, (struct sign){w->claim, sign.count + 1}) == 0)
                 return RESERVATION_OURS;
         if (*device > 0)
                 close(*device);
-        *device = 0; /* a disk that comes back is another device */
+        *device = 0; /* Reopen next time, because a disk that returns is a new device. */
         return RESERVATION_UNKNOWN;
 }
 

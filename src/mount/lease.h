@@ -1,16 +1,19 @@
-/* lease.h - a sign of life on a small partition beside the file system: the guard `lease`.
+/* The disk heartbeat (setting `lease`), which haven-mount writes to a small partition next to the file
+ * system.
  *
- * Whoever has the file system mounted writes there four times a second, and looks first whether somebody else does. It
- * keeps machines apart that do not know of each other, as ext4's own guard does, for file systems that have none.
- * It shuts nobody out, so the next owner needs proof that a silent one is off. */
+ * The node that has the file system mounted writes the heartbeat four times per second, after checking that
+ * no other machine does. Like ext4's multiple mount protection, this keeps machines that do not know of each
+ * other from mounting the disk, and it works for any file system. It does not block writes, so the next owner
+ * still needs proof that an unresponsive node is off. */
 #pragma once
 
 #include "mount/reservation.h"
 
-/* As those of reservation.h, on `w->lease`. `device` is that, open since the last call, 0: it is not. It stays open, for udev
- * runs its rules for a disk each time that somebody closes it who may write there. */
+/* The counterparts of the functions in reservation.h, for the partition `w->lease`. `*device` keeps the
+ * partition open between calls of lease_hold(), and is 0 if it is closed. The partition stays open because
+ * udev runs its rules each time a writable descriptor of a disk is closed. */
 void lease_take(const struct work *w);
 enum reservation_state lease_hold(const struct work *w, int *device, char who[static RESERVATION_WHO]);
 void lease_give(const struct work *w);
-/* Whether a disk, open past the cache, has nothing in its first megabyte. */
+/* Returns true if the first megabyte of a disk is all zeros. `fd` may be opened with O_DIRECT. */
 bool lease_is_blank(int fd);

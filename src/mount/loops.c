@@ -1,3 +1,4 @@
+/* The part of haven-mount that finds loop devices in sysfs and identifies their backing files. */
 #include "mount/loops.h"
 
 #include "base/file.h"
@@ -23,8 +24,9 @@ static void read_line(const char *path, char *text, size_t size)
         text[n > 0 ? n - (text[n - 1] == '\n') : 0] = '\0';
 }
 
-/* The path alone proves nothing, because the device may have been set up in another mount namespace. A file on a submount
- * does not count: its data does not belong to the resource. */
+/* Returns true if the backing file is on the subtree's own device. The path alone proves nothing, because the
+ * loop device may have been set up in another mount namespace. A file on a submount does not count, because
+ * its data does not belong to the resource. */
 static bool is_backed_by(const struct loop *loop, const struct subtree *s)
 {
         struct loop_info64 info;
@@ -34,7 +36,7 @@ static bool is_backed_by(const struct loop *loop, const struct subtree *s)
                 return false;
         if (info.lo_device == s->device)
                 return true;
-        /* each btrfs subvolume has a device number of its own */
+        /* Compare mount IDs, because each btrfs subvolume has its own device number. */
         if (statx(AT_FDCWD, loop->file, AT_SYMLINK_NOFOLLOW | AT_STATX_DONT_SYNC, STATX_INO | STATX_MNT_ID,
                   &st) == -1 ||
             makedev(st.stx_dev_major, st.stx_dev_minor) != info.lo_device || st.stx_ino != info.lo_inode ||
@@ -74,7 +76,7 @@ void loops_each(const struct subtree *s, void (*found)(const struct loop *loop, 
                 const char *name = all.gl_pathv[i] + strlen(BLOCK);
                 text_format(loop.node, sizeof(loop.node), "/dev/%.*s", (int)strcspn(name, "/"), name);
                 read_line(all.gl_pathv[i], loop.file, sizeof(loop.file));
-                /* the status of other devices is not read, because their backing file might hang */
+                /* Do not query other loop devices, because their backing file might hang. */
                 if (!subtree_has_path(s, loop.file))
                         continue;
                 loop.fd = open(loop.node, O_RDONLY | O_CLOEXEC);

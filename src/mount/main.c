@@ -1,9 +1,9 @@
-/* haven-mount - mounts the file system of a group, looks at it, unmounts it: the resource `filesystem`.
+/* The haven-mount helper program, which implements the `filesystem` resource. It mounts, monitors and
+ * unmounts the file system of a group.
  *
- * It is called as an agent of the Open Cluster Framework is, by havend: `haven-mount start`, `stop` or
- * `monitor`, with its parameters in the environment. What touches a disk may hang, and hangs here. One that
- * hangs keeps its lock until the kernel is done with it, so that a stop never overtakes the mount before it.
- */
+ * haven-core calls the program like an OCF agent, as `haven-mount start`, `stop` or `monitor`, with the
+ * parameters in the environment. Any disk access can hang, and then blocks only this process. A hung process
+ * keeps its lock until the kernel has finished the operation, so a stop never overtakes an earlier mount. */
 #include "agent/agent.h"
 #include "agent/run.h"
 #include "base/cover.h"
@@ -31,7 +31,7 @@
 #include <unistd.h>
 
 #define BLOCK  4096
-#define OUTPUT 65536 /* of a program */
+#define OUTPUT 65536 /* Buffer size for the output of a program. */
 
 static int run_it(char *const *argv, int input, bool errors, char said[static SAID])
 {
@@ -71,7 +71,7 @@ int run_report(char *const *argv, char said[static SAID])
         return run_it(argv, 0, false, said);
 }
 
-/* --- the record --- */
+/* --- The record (the state file of this resource) --- */
 
 #define RECORD (NAME_MAX + 64)
 
@@ -90,7 +90,7 @@ static void record_lock(const struct work *w)
                         fail(AGENT_FAILED, "cannot lock %s: %s", w->record, strerror(errno));
 }
 
-/* Never empty in between: havend may be reading it. */
+/* Overwrites before truncating, so that haven-core never reads an empty file in between. */
 void record_write(const char *text)
 {
         off_t n = (off_t)strlen(text);
@@ -119,7 +119,7 @@ static dev_t read_record(char *text, ssize_t n, uint64_t *ret_claim)
         *ret_claim = 0;
         if (sscanf(text, "%u:%u %" SCNx64 " %254[^\n]", &major, &minor, ret_claim, was) < 2)
                 return 0;
-        /* somebody has closed ours, and another one may have its number now */
+        /* The recorded mapping has been closed, and another one may have its device number. */
         if (was[0] && strcmp(was, layers_identity(makedev(major, minor), is)) != 0)
                 return 0;
         return makedev(major, minor);
@@ -132,7 +132,9 @@ dev_t record_device(uint64_t *ret_claim)
         return read_record(text, pread(record, text, sizeof(text) - 1, 0), ret_claim);
 }
 
-/* A record is named filesystem.GROUP.MOUNT-POINT, with underscores for slashes. The keys of different groups are not comparable. */
+/* Returns true if `other` is the record of another file system in the same group. A record is named
+ * filesystem.GROUP.MOUNT-POINT, with underscores for slashes. Other groups are excluded, because their keys
+ * are not comparable. */
 static bool is_neighbor(const char *own, const char *other)
 {
         const char *point = strstr(own, "._");
@@ -165,9 +167,10 @@ uint64_t record_claim_of_neighbor(const struct work *w)
         return found;
 }
 
-/* --- looking --- */
+/* --- Monitoring --- */
 
-/* Past the cache: a disk that is gone shows itself here, and not when somebody loses what he writes. */
+/* Reads from the disk with O_DIRECT, so that a missing disk is detected before an application loses a
+ * write. */
 static void read_disk(const struct work *w)
 {
         void *block = aligned_alloc(BLOCK, BLOCK);
@@ -181,7 +184,8 @@ static void read_disk(const struct work *w)
         free(block);
 }
 
-/* What was taken when it was mounted, whatever the settings say now. */
+/* Verifies the claim that was recorded at mount time, regardless of the current settings. Restarts the keeper
+ * if necessary. */
 static enum reservation_state look_at_reservation(struct work *w)
 {
         char text[RECORD], who[RESERVATION_WHO];
@@ -200,7 +204,8 @@ static enum reservation_state look_at_reservation(struct work *w)
         return state;
 }
 
-/* With errors=continue, which ext4 has unless somebody says otherwise, the kernel goes on with one that it has found faults in. */
+/* Reports ext4 errors as a degraded state. With errors=continue, which is the default, the kernel keeps using
+ * a file system in which it has found errors. */
 static void look_at_faults(const struct work *w)
 {
         char path[PATH_MAX], device[PATH_MAX], text[32];
@@ -218,7 +223,8 @@ static void look_at_faults(const struct work *w)
                               w->directory, atol(text));
 }
 
-/* `umount -l` takes it out of sight, and whoever has files open goes on writing: no other node may mount it then. */
+/* Reports that the file system is not mounted, unless the device is still in use. After `umount -l`,
+ * processes with open files can keep writing, so no other node may mount it. */
 static void __attribute__((noreturn)) be_gone(const struct work *w)
 {
         char text[RECORD];
@@ -226,7 +232,8 @@ static void __attribute__((noreturn)) be_gone(const struct work *w)
         static struct holder list[HOLDERS_MAX];
         bool recorded = read_record(text, file_read(w->record, text, sizeof(text) - 1), &claim);
 
-        /* without a record, the disk may be busy for a harmless reason: it is a path of a multipath device, for example */
+        /* Without a record, the disk may be busy for a harmless reason, for example as a path of a multipath
+         * device. */
         if (w->number && !disk_is_free(w) &&
             (recorded || holders_left(w->number, list) > 0 || holders_apart(w->number, list) > 0))
                 fail(AGENT_FAILED,
@@ -235,8 +242,8 @@ static void __attribute__((noreturn)) be_gone(const struct work *w)
         exit(AGENT_NOT_RUNNING);
 }
 
-/* A file system that the kernel has shut down stays listed as "rw". Reading an attribute fails there, and writes nothing
- * to one that is frozen for a snapshot. */
+/* Detects a file system that the kernel has shut down, which is still listed as "rw". Reading an attribute
+ * fails on such a file system. Unlike a write, it does not hang on one that is frozen for a snapshot. */
 static void look_at_shutdown(const struct work *w)
 {
         if (getxattr(w->directory, "user.haven", NULL, 0) == -1 && errno == EIO)
@@ -288,9 +295,10 @@ static void monitor(struct work *w)
         look_at_faults(w);
 }
 
-/* --- */
+/* --- main() --- */
 
-/* The kernel lists mount points without symbolic links. A path that cannot be resolved stays as it is. */
+/* Resolves symbolic links, because the kernel lists mount points without them. A path that cannot be resolved
+ * stays as it is. */
 static void resolve(char directory[static PATH_MAX])
 {
         char real[PATH_MAX];

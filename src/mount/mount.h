@@ -1,5 +1,5 @@
-/* mount.h - what the parts of haven-mount share. It does one thing and ends, so a failure ends it: with an
- * exit status of the OCF convention (agent/agent.h), and the reason as agents give it. */
+/* Internal header of the haven-mount program. The program performs one action and exits, so any failure is
+ * fatal. It reports a failure as an OCF agent does, with an OCF exit status and a reason (agent/agent.h). */
 #pragma once
 
 #include "agent/called.h"
@@ -9,60 +9,64 @@
 #include <stdint.h>
 #include <sys/types.h>
 
+/* The parameters of the action. */
 struct work {
-        const char *device;    /* as the user writes it: a disk, or a volume of LVM */
-        const char *source;    /* what is mounted: that, or what is decrypted of it (layers.h) */
-        const char *directory; /* without a slash at its end */
-        const char *type;      /* "": the file system says what it is */
+        const char *device;    /* The disk or LVM volume, as configured. */
+        const char *source;    /* The device to mount: `device` or its LUKS mapping (layers.h). */
+        const char *directory; /* The mount point, without a trailing slash. */
+        const char *type;      /* Empty to detect the type. */
         const char *options;
-        const char *record; /* a file of this resource's, for this boot: locked by whoever is at work, and
-                               says which device is mounted */
-        const char *gone;   /* nodes that hold nothing for certain and are not heard, between blanks */
-        const char *nodes;  /* all, in the order of their numbers, between blanks */
-        const char *owing;  /* a node that may have it mounted by an earlier right; "": none */
-        const char *lease;  /* a partition for the sign of life (lease.h); "": none */
-        uint64_t claim;  /* what this node reserves the disk or signs there with (claim.h); 0: it does not */
-        const char *key; /* of LUKS: a file; "": none */
-        const char *key_command; /* or what prints it, a word a line; "": none */
-        const char *managed;     /* the mount points of other groups, one per line */
-        dev_t number;            /* of `source`; while that is not open, of what lies below; 0: not known */
+        /* The resource's state file for this boot. It is locked during a start or stop, and names the mounted
+         * device. */
+        const char *record;
+        const char *gone;  /* Space-separated nodes that are offline and known to hold no resources. */
+        const char *nodes; /* All nodes, space-separated and ordered by number. */
+        const char *owing; /* A previous owner that may still have it mounted, or empty. */
+        const char *lease; /* The partition for the disk heartbeat (lease.h), or empty. */
+        uint64_t claim;    /* The key for the reservation or disk heartbeat (claim.h), or 0 for neither. */
+        const char *key;   /* The LUKS key file, or empty. */
+        const char *key_command; /* A command that prints the key, one argument per line, or empty. */
+        const char *managed;     /* The mount points of other groups, one per line. */
+        /* Device number of `source`, or of the layer below while that is closed. 0 if unknown. */
+        dev_t number;
 };
 
-/* Runs a program to its end: its exit status, 128 and more: it was killed. The end of what it prints
- * is in `said`, one line: the reason stands behind all warnings. */
 #define SAID 512
+/* Runs a program and returns its exit status, or 128 plus the signal that killed it. `said` receives the end
+ * of its output as one line, because the error message follows any warnings. */
 int run(char *const *argv, char said[static SAID]);
-/* The same with an input; 0: nothing. */
+/* Like run(), with the descriptor `input` as standard input, or 0 for none. */
 int run_with(char *const *argv, int input, char said[static SAID]);
-/* For an answer that is read: without what it prints on its standard error. */
+/* Like run(), but `said` excludes standard error. Use this for output that is parsed. */
 int run_report(char *const *argv, char said[static SAID]);
 
-/* start.c, stop.c: each ends with what it wants done, or with fail(). */
+/* The start and stop actions. Each returns on success, and otherwise calls fail(). */
 void start(struct work *w);
 void stop(struct work *w);
-/* Whether nothing on this machine has the disk, also where that cannot be seen: containers, volumes, swap. One that is gone
- * cannot be written either. */
+/* Returns true if nothing on this machine uses the disk, including hidden users such as containers, volumes
+ * and swap. A disk that has disappeared counts as free, because it cannot be written. */
 bool disk_is_free(const struct work *w);
 
-/* ready.c: checks without side effects whether a start would work, and ends the program if not. A device or mount point that
- * comes later is provided by a resource that starts earlier, and is not examined. `test_key`: the LUKS key file is tested too. */
+/* Checks without side effects whether a start would work, and exits if not. A device or mount point that
+ * "comes later" is provided by a resource that starts earlier, and is not examined. If `test_key` is set, the
+ * LUKS key file is tested too. */
 void ready_check(const struct work *w, bool device_comes_later, bool mount_point_comes_later, bool test_key);
 
-/* guard.c: whether a list of names between blanks has the host, with or without its domain. */
+/* Returns true if the space-separated `list` contains `host`, with or without its domain. */
 bool names_host(const char *list, const char *host);
-/* Nobody else has the file system mounted; fails where that cannot be told. What it has for a guard
- * goes to `text`. */
 #define GUARD_TEXT 160
+/* Checks the multiple mount protection of the open `device`, and fails if another host is still writing to
+ * the file system. Describes in `text` how the file system is protected from a second mount. */
 void guard_pass(const struct work *w, int device, char text[static GUARD_TEXT]);
-/* Prints what the disk could be guarded by. */
+/* Prints which kinds of protection the disk supports. */
 void guard_describe(const struct work *w);
 
-/* main.c: writes what the record says, beside its lock. */
+/* Replaces the content of the record. The caller must hold its lock. */
 void record_write(const char *text);
-/* That it is, or may be, mounted. */
+/* Records that the device is, or may be, mounted. */
 void record_mounted(const struct work *w);
-/* The device that the record names, and the claim; 0: none. */
+/* Returns the device in the record, or 0 if there is none. Stores the recorded claim in `ret_claim`. */
 dev_t record_device(uint64_t *ret_claim);
-/* Several logical volumes of one disk share its reservation. Returns the key under which another file system of the group
- * is mounted from the same disk, or 0. */
+/* Returns the key under which another file system of the group is mounted from the same disk, or 0. Several
+ * logical volumes of one disk share its reservation. */
 uint64_t record_claim_of_neighbor(const struct work *w);

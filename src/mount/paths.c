@@ -1,3 +1,4 @@
+/* The part of haven-mount that walks sysfs from a block device down to its SCSI paths. */
 #include "mount/paths.h"
 
 #include "base/file.h"
@@ -15,17 +16,17 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
-#define DEPTH     8 /* a file system on a volume on a partition on a multipath device has four */
+#define DEPTH     8 /* A volume on a partition of a multipath device has four levels. */
 #define WWID_SIZE 256
 
 struct search {
         struct paths *paths;
-        char wwid[WWID_SIZE]; /* of the disk that the first path leads to */
-        bool multipath;       /* the device is, or lies on, a multipath device */
+        char wwid[WWID_SIZE]; /* WWID of the disk that the first path leads to. */
+        bool multipath;       /* The device is, or lies on, a multipath device. */
         char *why;
 };
 
-/* The one below "DIRECTORY/WHICH/" that comes after `i` others; "" if there are no more. */
+/* Gets the name of the i-th entry of DIRECTORY/WHICH/, or "" if there are no more. */
 static void entry_at(const char *directory, const char *which, size_t i, char name[static NAME_MAX + 1])
 {
         char path[PATH_MAX];
@@ -100,14 +101,15 @@ static int take_disk(struct search *s, const char *directory, const char *name)
         text_format(path, sizeof(path), "/dev/%s", name);
         int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
         if (fd == -1)
-                return 0; /* a path that is down; the others serve */
+                return 0; /* Skip a path that is down. */
         text_copy(p->name[p->count], sizeof(p->name[0]), name);
         p->fd[p->count++] = fd;
         return 0;
 }
 
-/* `directory` in /sys/devices, or a link to it. */
-/* multipathd marks its devices. A map made with dmsetup has no mark, but is the only kind with request queues. */
+/* Returns true if the sysfs `directory` belongs to a multipath device. multipathd marks its devices in the
+ * UUID. A multipath map that was made with dmsetup has no mark, but is the only type of map with request
+ * queues. */
 static bool is_multipath(const char *directory)
 {
         char path[PATH_MAX], uuid[NAME_MAX];

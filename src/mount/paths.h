@@ -1,5 +1,5 @@
-/* paths.h - the ways to a disk: of a multipath device, a partition, or a volume on either, the SCSI disks
- * that lie below it. */
+/* Finds the SCSI devices ("paths") that lead to a disk. They may lie below a multipath device, a partition or
+ * a volume. haven-mount needs them for reservations. */
 #pragma once
 
 #include <stdbool.h>
@@ -10,12 +10,13 @@
 
 struct paths {
         size_t count;
-        int fd[PATHS_MAX]; /* for reading; SG_IO takes commands on it */
+        int fd[PATHS_MAX]; /* Opened read-only, for SG_IO. */
         char name[PATHS_MAX][32];
 };
 
-/* Opens all that can be opened. 0, or a negative errno with what is wrong in `why`: there is none, or a
- * reservation, which is of the whole disk, would hold others up. */
 #define PATHS_WHY 200
+/* Opens all paths that can be opened. Returns 0, or a negative errno with an explanation in `why`. Fails if
+ * there is no usable path, if the device spans several disks, or if the disk has other partitions, which a
+ * reservation would also block. */
 int paths_open(dev_t device, struct paths *ret_paths, char why[static PATHS_WHY]);
 void paths_close(struct paths *p);

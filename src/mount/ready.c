@@ -1,5 +1,6 @@
-/* The readiness check of a file system that is not mounted on this node. Another node may have it mounted, so the device is
- * only read, past the page cache and without an exclusive open. The check ends at the first problem. */
+/* The readiness check of haven-mount, for a file system that is not mounted on this node. Another node may
+ * have it mounted, so the device is only read, with O_DIRECT and without an exclusive open. The check ends at
+ * the first problem. */
 #include "agent/agent.h"
 #include "base/cover.h"
 #include "base/text.h"
@@ -17,7 +18,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define HEAD     (68 * 1024) /* bytes that contain all signatures below */
+#define HEAD     (68 * 1024) /* Covers all entries of `signatures`. */
 #define LVM      "/sbin/lvm"
 #define MODPROBE "/sbin/modprobe"
 
@@ -41,9 +42,10 @@ static const struct {
         {"btrfs", 0x10040, "_BHRfS_M"}, {"ext4", 0x438, "\x53\xef"},
 };
 
-/* --- the device --- */
+/* --- The device --- */
 
-/* Returns the open device with its first bytes in `head`, or -1 if another node's SCSI reservation forbids reading. */
+/* Reads the first bytes of the device into `head` and returns the open descriptor. Returns -1 if another
+ * node's SCSI reservation forbids reading. */
 static int read_head(const char *device, uint8_t *head)
 {
         struct stat st;
@@ -68,7 +70,8 @@ static int read_head(const char *device, uint8_t *head)
         return -1;
 }
 
-/* A logical volume has no device node until the start activates it. With --readonly, LVM takes no locks. */
+/* Returns true if `device` is an inactive logical volume, which has no device node until the start activates
+ * it. With --readonly, LVM takes no locks. */
 static bool is_inactive_volume(const char *device)
 {
         char said[SAID],
@@ -125,7 +128,7 @@ static const char *check_device(const struct work *w, uint8_t *head, bool test_k
         return found;
 }
 
-/* --- the type --- */
+/* --- The file system type --- */
 
 static bool kernel_lists(const char *type)
 {
@@ -143,7 +146,8 @@ static bool kernel_lists(const char *type)
         return listed;
 }
 
-/* In a container without modules of its own, the host loads them, and that cannot be tested. */
+/* Returns true if a kernel module for `type` can be loaded. In a container without its own modules, the host
+ * loads them. That cannot be tested, and is assumed to work. */
 static bool can_load(const char *type)
 {
         char alias[128], said[SAID], *argv[] = {MODPROBE, "--dry-run", alias, NULL};
@@ -162,7 +166,7 @@ static void check_type(const struct work *w, const char *found)
 
         if (!type[0])
                 return;
-        if (found[0] && strncmp(type, found, 3) != 0) /* ext2, ext3 and ext4 have the same signature */
+        if (found[0] && strncmp(type, found, 3) != 0) /* ext2, ext3 and ext4 have the same signature. */
                 NOT_READY(TYPE, "%s contains a file system of type %s, but the configured type is %s",
                           w->device, found, type);
         text_format(helper, sizeof(helper), "/sbin/mount.%s", type);
@@ -172,9 +176,9 @@ static void check_type(const struct work *w, const char *found)
                           type);
 }
 
-/* --- the mount point --- */
+/* --- The mount point --- */
 
-/* The start creates a missing mount point, together with its parents. */
+/* Checks that the start could create the missing mount point, together with its parents. */
 static void check_creatable(const char *directory)
 {
         char path[PATH_MAX];
@@ -188,7 +192,8 @@ static void check_creatable(const char *directory)
                           errno == ENOENT ? "its path contains a dangling symbolic link" : strerror(errno));
 }
 
-/* The mount table is consulted first, because whatever is mounted there might hang. */
+/* Checks that nothing else is mounted on `directory`. This uses only the mount table and is done first,
+ * because a file system mounted there might hang. */
 static void check_unused(const struct work *w, const char *directory)
 {
         struct mount_table t;

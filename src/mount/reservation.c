@@ -1,3 +1,5 @@
+/* The part of haven-mount that acquires, maintains and releases a SCSI persistent reservation on all paths of
+ * a disk. */
 #include "mount/reservation.h"
 
 #include "agent/agent.h"
@@ -11,12 +13,12 @@
 #include <string.h>
 #include <unistd.h>
 
-#define UNDER_WAY 200000 /* us: what the disk was writing for who was shut out is written by then */
-#define ROUNDS    10     /* others may be at it, too; each round shuts out those seen */
+#define UNDER_WAY 200000 /* Microseconds for a preempted node's writes in progress to finish. */
+#define ROUNDS    10     /* Attempts to acquire, since other nodes may register concurrently. */
 
-/* --- all paths --- */
+/* --- Operations on all paths --- */
 
-/* The first path that answers does. */
+/* Reads the registered keys through the first path that responds. */
 static int read_keys(const struct paths *p, struct scsi_keys *ret_keys)
 {
         int error = -ENODEV;
@@ -37,7 +39,7 @@ static int read_holder(const struct paths *p, struct scsi_holder *ret_holder)
         return error;
 }
 
-/* Over the first path that can. */
+/* Sends the change through the first path that responds. */
 static int change(const struct paths *p, enum scsi_change what, uint64_t key, uint64_t other)
 {
         int error = -ENODEV;
@@ -67,7 +69,7 @@ static void forget_all(const struct paths *p, uint64_t key)
                 (void)scsi_change(p->fd[i], SCSI_REGISTER, key, 0);
 }
 
-/* --- taking --- */
+/* --- Acquiring --- */
 
 static void __attribute__((noreturn)) cannot(const struct work *w, int error)
 {
@@ -78,7 +80,7 @@ static void __attribute__((noreturn)) cannot(const struct work *w, int error)
         fail(AGENT_FAILED, "cannot reserve %s: %s", w->device, strerror(-error));
 }
 
-/* Fails when somebody has it with whom we may not take it up. */
+/* Unregisters this node and fails if a newer or foreign key is registered. */
 static void respect(const struct work *w, const struct paths *p, const struct scsi_keys *keys)
 {
         char who[RESERVATION_WHO];
@@ -101,7 +103,8 @@ static void respect(const struct work *w, const struct paths *p, const struct sc
         }
 }
 
-/* One step towards nobody but us. -EAGAIN: look again; -EACCES: somebody has it whom we may not shut out. */
+/* Takes one step towards being the only registrant and the holder. Returns 0 when done, -EAGAIN if the keys
+ * must be read again, -EACCES if the holder must not be preempted, or another negative errno. */
 static int settle(const struct work *w, const struct paths *p, const struct scsi_keys *keys)
 {
         struct scsi_holder holder;
@@ -175,7 +178,8 @@ void reservation_take(const struct work *w)
                         cannot(w, error);
                 respect(w, &p, &keys);
                 error = settle(w, &p, &keys);
-                error = error == -EACCES ? -EAGAIN : error; /* respect() names who came in between */
+                /* In the next round, respect() names the new holder. */
+                error = error == -EACCES ? -EAGAIN : error;
         }
         if (error)
                 cannot(w, error == -EAGAIN ? -EBUSY : error);
@@ -184,10 +188,11 @@ void reservation_take(const struct work *w)
         paths_close(&p);
 }
 
-/* --- holding --- */
+/* --- Maintaining and releasing --- */
 
-/* A path that was not there when the others were registered. Who is shut out meanwhile would let himself in
- * again by it: he looks once more, and goes. */
+/* Registers on the paths that have appeared since the first registration. If this node is preempted in the
+ * meantime, such a registration would restore its access. The keys are therefore read again afterwards.
+ * Returns false if the reservation is lost, and the caller must then unregister. */
 static bool register_late(const struct work *w, const struct paths *p, size_t *ret_count)
 {
         struct scsi_keys keys;
@@ -199,7 +204,7 @@ static bool register_late(const struct work *w, const struct paths *p, size_t *r
                         return false;
                 if (error == -EBADE)
                         error = scsi_change(p->fd[i], SCSI_REGISTER_NEW, 0, w->claim);
-                *ret_count += error == 0; /* the others are asked again */
+                *ret_count += error == 0; /* Failed paths are retried in the next call. */
         }
         if (read_keys(p, &keys) != 0)
                 return true;
@@ -271,7 +276,7 @@ void reservation_give(const struct work *w)
 
         if (paths_open(w->number, &p, why) != 0)
                 return;
-        /* CLEAR: of us alone, that is: a next owner who is just coming registers anew */
+        /* CLEAR removes all keys, which is safe: a next owner that has just registered registers again. */
         if (w->owing[0] && read_keys(&p, &keys) == 0 && has(&keys, w->claim))
                 tell("%s stays reserved by this node, because it is not confirmed that %s has unmounted the file system; the next node that starts the group takes over the reservation",
                      w->device, w->owing);

@@ -1,43 +1,47 @@
-/* reservation.h - the disk itself lets nobody write but the node whose group it is: the guard `reservation`.
+/* SCSI reservations (`guard = reservation`), with which the disk itself rejects writes from all nodes except
+ * the owner of the group. Used by haven-mount.
  *
- * Each node that mounts it registers a key (claim.h) over every path, and shuts out those whose claim is older.
- * A node that stands still and wakes can write nothing any more, so the next owner waits for no proof that it is
- * off. */
+ * A node that mounts the disk registers its key (claim.h) on every path, and preempts all older keys. A node
+ * that hangs and then resumes can no longer write, so the next owner needs no proof that the node is off. */
 #pragma once
 
 #include "mount/mount.h"
 
-/* Registers, shuts out who was there before; fails where the disk is another's or cannot be reserved. */
+/* Registers this node's key, reserves the disk and preempts earlier owners. Fails if the disk has a newer or
+ * foreign key, or cannot be reserved. */
 void reservation_take(const struct work *w);
 
 enum reservation_state {
         RESERVATION_OURS,
-        RESERVATION_LOST,    /* `who` has it now */
-        RESERVATION_UNKNOWN, /* the disk does not answer */
+        RESERVATION_LOST,    /* The machine named in `who` has taken over. */
+        RESERVATION_UNKNOWN, /* The disk does not respond. */
 };
 #define RESERVATION_WHO 80
-/* Also shuts out again who came late, and registers over paths that have. `paths_seen`: over how many it was
- * registered when this was called before, 0: never. */
+/* Verifies and maintains the reservation. Also preempts older keys that were registered late, and registers
+ * on paths that have appeared since. `*paths_seen` is the number of registered paths from the previous call,
+ * and must be 0 for the first. */
 enum reservation_state reservation_hold(const struct work *w, size_t *paths_seen,
                                         char who[static RESERVATION_WHO]);
-/* Lets others have it; nothing where it is lost. While a node may have it mounted that was shut out, the disk stays
- * reserved: what that one has not written yet is older than what is there now. The next owner takes it over. */
+/* Releases the reservation, unless it is already lost. The disk stays reserved while a preempted node may
+ * still have it mounted, because that node's unwritten data is outdated and must not reach the disk. The next
+ * owner then takes over the reservation. */
 void reservation_give(const struct work *w);
 
-/* Whether both devices lie on one disk, and `key` is registered there. */
+/* Returns true if both devices are on the same disk, and `key` is registered there. */
 bool reservation_covers(dev_t device, dev_t other, uint64_t key);
 
-/* What a process knows of it from one look to the next; {0} before the first. */
+/* The state that claim_hold() keeps between calls. Initialize it to zero. */
 struct held {
-        size_t paths; /* see reservation_hold() */
-        int lease;    /* see lease_hold() */
+        size_t paths; /* See reservation_hold(). */
+        int lease;    /* See lease_hold(). */
 };
-/* keeper.c: what guards the disk, a reservation or a lease, as the settings say. The same three; */
+/* These call the reservation functions above or the disk heartbeat functions (lease.h), depending on the
+ * settings. */
 void claim_take(const struct work *w);
 enum reservation_state claim_hold(const struct work *w, struct held *held, char who[static RESERVATION_WHO]);
 void claim_give(const struct work *w);
-/* and a process that holds it while the file system is mounted. It ends when that is lost, which havend notices at
- * once. */
+/* The keeper is a process that calls claim_hold() periodically while the file system is mounted. It exits
+ * when the claim is lost, which haven-core notices at once. */
 void keeper_start(const struct work *w);
 bool keeper_runs(const struct work *w);
 void keeper_end(const struct work *w);

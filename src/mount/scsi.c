@@ -1,3 +1,4 @@
+/* The part of haven-mount that sends the SCSI persistent reservation commands. */
 #include "mount/scsi.h"
 
 #include "base/bytes.h"
@@ -9,7 +10,7 @@
 #include <string.h>
 #include <sys/ioctl.h>
 
-#define LIMIT          5000 /* ms */
+#define LIMIT          5000 /* Timeout of a command, in milliseconds. */
 #define TRIES          5
 #define RESERVE_IN     0x5e
 #define RESERVE_OUT    0x5f
@@ -24,7 +25,8 @@ static uint8_t sense_key(const uint8_t *sense)
         return (sense[0] & 0x7f) >= 0x72 ? sense[1] & 0x0f : sense[2] & 0x0f;
 }
 
-/* -EAGAIN: to be asked once more, as each first command after another node's change is. */
+/* Converts the result of a command to 0 or a negative errno. -EAGAIN means that the command must be repeated,
+ * as is the case for the first command after another node has changed the reservation. */
 static int judge(const sg_io_hdr_t *io, const uint8_t *sense)
 {
         if (io->status == CONFLICT)
@@ -77,7 +79,7 @@ int scsi_read_keys(int fd, struct scsi_keys *ret_keys)
         int error = read_in(fd, 0, bytes, sizeof(bytes));
 
         reader_init(&r, bytes, sizeof(bytes));
-        (void)get_u32(&r); /* a counter of changes */
+        (void)get_u32(&r); /* Skip the generation counter. */
         size_t count = get_u32(&r) / 8;
         ret_keys->count = 0;
         if (!error && count > SCSI_KEYS_MAX)

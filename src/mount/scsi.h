@@ -1,8 +1,8 @@
-/* scsi.h - persistent reservations of a SCSI disk, asked and changed over one path to it (SPC-4, PERSISTENT
- * RESERVE IN and OUT; SG_IO of the kernel).
+/* Reads and changes the persistent reservations of a SCSI disk through one path. Uses the SPC-4 commands
+ * PERSISTENT RESERVE IN and OUT with the kernel's SG_IO.
  *
- * The kernel's own calls for this (linux/pr.h) cannot read who is registered before 6.5, and ask the disk to
- * outlive its power with every change, which some refuse. */
+ * The kernel's own interface (linux/pr.h) is not used. Before Linux 6.5 it cannot read the registered keys,
+ * and it always requests persistence across power loss (APTPL), which some disks refuse. */
 #pragma once
 
 #include <stddef.h>
@@ -10,31 +10,36 @@
 
 #define SCSI_KEYS_MAX 128
 
-/* Who may write: a key stands there once for each path over which it was registered. */
+/* The registered keys, whose owners may write. A key appears once for each path on which it was
+ * registered. */
 struct scsi_keys {
         size_t count;
         uint64_t key[SCSI_KEYS_MAX];
 };
 
-/* What the disk shuts out. */
+/* The current reservation. */
 struct scsi_holder {
-        uint64_t key; /* 0: there is no reservation */
+        uint64_t key; /* 0 if there is no reservation. */
         uint8_t type;
 };
-#define SCSI_REGISTRANTS_WRITE 5 /* "write exclusive, registrants only": everybody may read */
+#define SCSI_REGISTRANTS_WRITE 5 /* "Write exclusive, registrants only". Any host may read. */
 
 enum scsi_change {
-        SCSI_REGISTER = 0, /* `key` becomes `other`; 0: none. Conflict: `key` is not what stands there */
+        /* Replaces this path's `key` with `other`; 0 unregisters. Conflicts if `key` is not the current
+         * one. */
+        SCSI_REGISTER = 0,
         SCSI_RESERVE = 1,
-        SCSI_CLEAR = 3, /* all keys and the reservation */
-        /* `other` is shut out. What the disk is carrying out for it goes on to its end: a moment. To have that
-         * aborted (5) hangs for ever on targets of some kernels, with every command after it */
+        SCSI_CLEAR = 3, /* Removes all keys and the reservation. */
+        /* Removes the key `other`. Its commands in progress still complete, which takes a moment. PREEMPT AND
+         * ABORT (5) is not used, because on the SCSI target of some kernels it hangs forever and blocks all
+         * later commands. */
         SCSI_PREEMPT = 4,
-        SCSI_REGISTER_NEW = 6, /* `other` becomes this path's key, whatever stands there */
+        SCSI_REGISTER_NEW = 6, /* Sets this path's key to `other`, whatever it was. */
 };
 
-/* 0 or a negative errno: -EBADE the reservation does not let us, -EOPNOTSUPP the disk cannot do that, -EIO
- * and others: no answer. At most 5 seconds. */
+/* These return 0 or a negative errno: -EBADE for a reservation conflict, -EOPNOTSUPP if the disk does not
+ * support the command, and -EIO or another value if the disk does not respond. Each SCSI command times out
+ * after 5 seconds. */
 int scsi_read_keys(int fd, struct scsi_keys *ret_keys);
 int scsi_read_holder(int fd, struct scsi_holder *ret_holder);
 int scsi_change(int fd, enum scsi_change change, uint64_t key, uint64_t other);

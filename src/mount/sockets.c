@@ -1,3 +1,4 @@
+/* The part of haven-mount that inspects the Unix sockets of other processes with pidfd_getfd(). */
 #include "mount/sockets.h"
 
 #include "base/text.h"
@@ -18,7 +19,8 @@
 
 #define PROC_PATH 64
 
-/* Copying a descriptor moves a network socket into the caller's traffic class, so all other sockets are left alone. */
+/* Tests the socket's type without copying the descriptor. Copying would move a network socket into the
+ * caller's traffic class, so only Unix sockets are copied. */
 static bool is_unix_socket(pid_t pid, const char *descriptor)
 {
         char path[PROC_PATH + NAME_MAX], text[16];
@@ -34,7 +36,8 @@ static bool read_bound_file(int process, int descriptor, struct statx *ret)
         int copy = (int)syscall(SYS_pidfd_getfd, process, descriptor, 0);
         int domain = AF_UNSPEC;
 
-        /* the process may have reused the descriptor for something on which the ioctl has another meaning */
+        /* Check the type again. The process may have reused the descriptor for something on which the ioctl
+         * has another meaning. */
         (void)getsockopt(copy, SOL_SOCKET, SO_DOMAIN, &domain, &(socklen_t){sizeof(domain)});
         int file = domain == AF_UNIX ? ioctl(copy, SIOCUNIXFILE) : -1;
         bool bound =

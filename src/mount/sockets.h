@@ -1,10 +1,11 @@
-/* sockets.h - a Unix socket that is bound to a path keeps that file system busy, although no open file refers to it. */
+/* Finds the Unix sockets that a process has bound to a path. Such a socket keeps the file system busy,
+ * although no open file refers to it. */
 #pragma once
 
 #include <stdbool.h>
 #include <sys/stat.h>
 #include <sys/types.h>
 
-/* Whether `matches` accepts the file to which one of the process's sockets is bound. It receives the device and the mount
- * ID. Requires Linux 5.6. */
+/* Returns true if `matches` accepts the file to which one of the process's sockets is bound. `matches`
+ * receives the file's device and mount ID. Requires Linux 5.6. */
 bool sockets_match(pid_t pid, bool (*matches)(const struct statx *file, const void *user), const void *user);

@@ -1,3 +1,5 @@
+/* The start action of haven-mount. It reserves the disk, opens the LVM and LUKS layers, checks the file
+ * system if necessary, and mounts it. */
 #include "agent/agent.h"
 #include "base/cover.h"
 #include "base/privilege.h"
@@ -20,9 +22,10 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define LATE_MAX 30 /* seconds: disks of a network may come after their node */
+#define LATE_MAX 30 /* Seconds to wait for the device, since network disks can appear late. */
 
-/* A volume has no device while it is not active, and is activated once its disk is guarded. */
+/* Waits until the device exists or is known to be a logical volume. An inactive volume has no device node,
+ * and is activated only after its disk is protected. */
 static void wait_for_device(struct work *w, struct volume *v)
 {
         struct stat st;
@@ -43,7 +46,8 @@ static void wait_for_device(struct work *w, struct volume *v)
         layers_find(w);
 }
 
-/* Whether it is mounted where it should be already. What stands in the way is a person's. */
+/* Returns true if the device is already mounted on the mount point. Fails if another mount is in the way,
+ * which the operator must resolve. */
 static bool is_there(const struct work *w)
 {
         struct mount_table t;
@@ -71,8 +75,8 @@ static bool is_there(const struct work *w)
         return is;
 }
 
-/* Alone on this machine: mounts of other namespaces, volumes and swap have a device for themselves as well.
- */
+/* Opens the device exclusively. This fails if anything else on this machine uses it, including mounts in
+ * other namespaces, volumes and swap. */
 static int open_device(const struct work *w)
 {
         int read_only = 0, fd = open(w->source, O_RDONLY | O_EXCL | O_DIRECT | O_CLOEXEC);
@@ -90,12 +94,14 @@ static int open_device(const struct work *w)
                 fail(AGENT_ARGUMENTS,
                      "%s is write-protected; make the disk writable on the storage system or with 'blockdev --setrw'",
                      w->device);
-        (void)ioctl(fd, BLKFLSBUF, 0); /* what cannot be written any more is forgotten while it cannot */
+        /* Drop stale cached writes before a new reservation lets them through. */
+        (void)ioctl(fd, BLKFLSBUF, 0);
         return fd;
 }
 
-/* Before it is guarded. Whatever is open from before is closed, for another node may have changed it since. Returns the disk, which
- * nobody else on this machine has; -1: a volume, whose group others may use. */
+/* Prepares the disk before it is reserved. Closes any layers that are still open, because another node may
+ * have changed them since. Returns the exclusively opened disk, or -1 for a logical volume, whose volume
+ * group may have other users. */
 static int open_disk(struct work *w, struct volume *v)
 {
         if (!v->name[0])
@@ -108,7 +114,8 @@ static int open_disk(struct work *w, struct volume *v)
         return -1;
 }
 
-/* How far e2fsck is, by its own measure: its first pass reads all inodes, and takes the longest. */
+/* Converts the progress of e2fsck to a percentage, with e2fsck's own weights. The first pass reads all inodes
+ * and takes the longest. */
 static int percent(unsigned pass, unsigned long at, unsigned long all)
 {
         static const unsigned begins[] = {0, 70, 90, 92, 95, 100};
@@ -118,7 +125,7 @@ static int percent(unsigned pass, unsigned long at, unsigned long all)
         return (int)(begins[pass - 1] + (begins[pass] - begins[pass - 1]) * at / all);
 }
 
-/* A process that has the record say how far it is, until `progress` ends. */
+/* Forks a process that copies the progress of e2fsck into the record until the pipe `progress` is closed. */
 static pid_t follow(const int progress[static 2])
 {
         char line[256], text[32];
@@ -138,7 +145,8 @@ static pid_t follow(const int progress[static 2])
         _exit(0);
 }
 
-/* e2fsck: 1 and 2 are bits for "mended"; all above is left to a person. */
+/* Runs e2fsck. The bits 1 and 2 of its exit status mean that errors were repaired. Any higher status is left
+ * to the operator. */
 static void check(const struct work *w)
 {
         char said[SAID], to[16];
@@ -164,7 +172,8 @@ static void check(const struct work *w)
         tell("file system check finished: %s", said);
 }
 
-/* mount(8) knows many reasons why it may have failed. */
+/* Fails with a specific message if the cause of a failed mount can be identified, because the message of
+ * mount(8) lists many possible causes. */
 static void explain(const struct work *w, const char *said)
 {
         int fd = open(w->source, O_RDONLY | O_DIRECT | O_CLOEXEC);
@@ -186,8 +195,8 @@ static void explain(const struct work *w, const char *said)
                 close(fd);
 }
 
-/* Never a second try, read-only: that would replay the journal of a file system which another node may be
- * writing, and no guard sees it. */
+/* Mounts with -w, so that mount(8) never retries read-only. A read-only mount would replay the journal of a
+ * file system that another node may be writing, and none of the protections detects that. */
 static void mount_it(const struct work *w)
 {
         char said[SAID];
@@ -217,14 +226,14 @@ static void mount_it(const struct work *w)
                      privilege_explain(CAP_SYS_ADMIN, -EPERM, cause));
         }
         explain(w, said);
-        char *more = strstr(said, "dmesg(1)"); /* two lines of it say less than one */
+        char *more = strstr(said, "dmesg(1)"); /* Cut off the generic hint about dmesg. */
         if (more)
                 *more = '\0';
         fail(AGENT_FAILED, "%s", said[0] ? said : "mount failed without an error message; see dmesg");
 }
 
-/* It is mounted, by us: an earlier start. Its reservation is never taken anew: what this kernel has not written
- * yet may be older than what another node has. */
+/* Resumes a mount from an earlier start. A lost reservation is never acquired again, because this kernel's
+ * unwritten data may be older than what another node has written. */
 static void go_on(struct work *w)
 {
         struct held held = {0};
@@ -261,9 +270,9 @@ void start(struct work *w)
                 above_close(w);
         int fd = open_disk(w, &volume);
         uint64_t shared = record_claim_of_neighbor(w);
-        if (shared) /* a new key would replace the one that the other file system relies on */
+        if (shared) /* A new key would replace the one that the other file system relies on. */
                 w->claim = shared;
-        record_mounted(w); /* before: who is killed in the middle may have reserved or mounted it */
+        record_mounted(w); /* Record first, in case this process is killed after reserving or mounting. */
         if (w->claim)
                 claim_take(w);
         if (volume.name[0] || crypt_is_wanted(w)) {
@@ -272,14 +281,15 @@ void start(struct work *w)
                 layers_open(w, &volume);
                 fd = open_device(w);
         }
-        /* what this kernel remembers of it may be older than what another node has written since */
+        /* Drop cached blocks, which may be older than what another node has written since. */
         (void)ioctl(fd, BLKFLSBUF, 0);
         guard_pass(w, fd, guard);
         bool asks = ext_read(fd, &e) && e.asks_for_check;
         close(fd);
         if (asks)
                 check(w);
-        if (!is_there(w)) /* asked again: another group may have mounted something during a long check */
+        /* Check again, because another group may have mounted something during a long e2fsck. */
+        if (!is_there(w))
                 mount_it(w);
         if (!is_there(w))
                 fail(AGENT_FAILED,

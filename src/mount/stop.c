@@ -1,3 +1,5 @@
+/* The stop action of haven-mount. It terminates the users of the file system, unmounts it, verifies that the
+ * device is unused, closes the layers and releases the reservation. */
 #include "agent/agent.h"
 #include "base/cover.h"
 #include "base/text.h"
@@ -17,11 +19,11 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
-#define ASKED       5  /* seconds for those that hold it to end by themselves */
-#define ENDED       5  /* the same for those that were killed; more means stuck in the kernel */
-#define NAMED       12 /* in a text */
+#define ASKED       5  /* Seconds to wait for processes after SIGTERM. */
+#define ENDED       5  /* Seconds to wait after SIGKILL. Longer means that they hang in the kernel. */
+#define NAMED       12 /* Maximum number of processes named in a message. */
 #define PAUSE       100000
-#define NESTING_MAX 8 /* of loop devices */
+#define NESTING_MAX 8 /* Maximum depth of nested loop devices. */
 
 static void read_subtree(const struct work *w, struct subtree *ret)
 {
@@ -31,7 +33,8 @@ static void read_subtree(const struct work *w, struct subtree *ret)
                 fail(AGENT_FAILED, "cannot read the mount table: %s", strerror(-error));
 }
 
-/* Unmounts every visible mount of the subtree. False: `busy` remains. */
+/* Unmounts every visible mount of the subtree. Returns false if one remains, and stores its path in
+ * `busy`. */
 static bool unmount(const struct work *w, char busy[static PATH_MAX])
 {
         struct subtree s;
@@ -45,7 +48,8 @@ static bool unmount(const struct work *w, char busy[static PATH_MAX])
         }
         for (size_t i = 0; i < s.count; i++) {
                 const struct mount_entry *e = s.entry[i], *cover = cover_of(&s.table, e);
-                /* its path leads into the other file system, where it may even name another mount */
+                /* The path of a hidden mount leads into the other file system, where it may even name another
+                 * mount. */
                 if (cover && !subtree_has_id(&s, cover->id))
                         fail(AGENT_FAILED,
                              "cannot unmount %s: it is hidden by %s, which is mounted on %s; unmount that file system first",
@@ -53,7 +57,7 @@ static bool unmount(const struct work *w, char busy[static PATH_MAX])
         }
         bool done = s.count == 0;
         subtree_free(&s);
-        /* EINVAL and ENOENT: the mounts have changed meanwhile */
+        /* EINVAL and ENOENT mean that the mounts have changed in the meantime. */
         if (!done && error != -EBUSY && error != -EINVAL && error != -ENOENT)
                 fail(AGENT_FAILED, "cannot unmount %s: %s", busy, strerror(-error));
         return done;
@@ -69,7 +73,8 @@ static bool unmount_within(const struct work *w, int seconds, char busy[static P
         return false;
 }
 
-/* Resolves symbolic links without reading the attributes of the result, which would hang on an unreachable server. */
+/* Resolves symbolic links without reading the attributes of the result, which would hang on an unreachable
+ * server. */
 static void resolve_path(char path[static PATH_MAX])
 {
         char link[32];
@@ -84,7 +89,8 @@ static void resolve_path(char path[static PATH_MAX])
         close(fd);
 }
 
-/* Finds a mount in the subtree that another group manages. `inner`: the device itself is not the resource's own. */
+/* Finds a mount in the subtree that another group manages. `inner` means that the device is a loop device
+ * instead of the resource's own, so its own mounts count too. */
 static bool find_managed(const struct work *w, bool inner, char point[static PATH_MAX])
 {
         struct subtree s;
@@ -106,7 +112,8 @@ static bool find_managed(const struct work *w, bool inner, char point[static PAT
         return found;
 }
 
-/* Only its own group may unmount such a file system. Its services would otherwise write to the bare mount point. */
+/* Waits until other groups have unmounted their file systems in the subtree. Only the owning group may do
+ * that, because its services would otherwise write to the bare mount point. */
 static void wait_for_other_groups(const struct work *w, bool inner)
 {
         char point[PATH_MAX];
@@ -120,7 +127,7 @@ static void wait_for_other_groups(const struct work *w, bool inner)
         }
 }
 
-/* Returns whether there are any. */
+/* Reports the file systems that are mounted below this one. Returns true if there are any. */
 static bool report_submounts(const struct work *w)
 {
         struct subtree s;
@@ -157,7 +164,8 @@ static void name_holders(const struct holder *list, size_t count, char *text, si
                 text_format(text + used, size - used, " and %zu more", count - NAMED);
 }
 
-/* Those in sight, or else those for whom it lives on after `umount -l`. */
+/* Finds the users of the mounted file system or, if there are none, those that still use it after `umount
+ * -l`. */
 static size_t find_holders(const struct work *w, struct holder list[static HOLDERS_MAX])
 {
         size_t count = holders_find(w->number, list);
@@ -201,7 +209,8 @@ static void __attribute__((noreturn)) complain(const struct work *w, const char 
         fail(AGENT_FAILED, "%s is busy: %s", busy, text);
 }
 
-/* The configured name may be a link that udev has removed, or has given to another disk, while ours is still in use. */
+/* Returns a device node for `w->number`. The configured name may be a link that udev has removed, or has
+ * given to another disk, while this disk is still in use. */
 static const char *device_node(const struct work *w, char path[static PATH_MAX])
 {
         char real[PATH_MAX];
@@ -231,7 +240,8 @@ bool disk_is_free(const struct work *w)
         return errno != EBUSY;
 }
 
-/* Containers, and services with a view of their own, may have it still, and write. */
+/* Unmounts the file system in other mount namespaces. Containers and services with private mounts could
+ * otherwise keep writing to it. */
 static void unmount_apart(const struct work *w)
 {
         static struct holder list[HOLDERS_MAX];
@@ -248,7 +258,7 @@ static void make_sure(const struct work *w)
         for (int i = 0; !disk_is_free(w); i++) {
                 if (i == (ASKED + ENDED) * 1000000 / PAUSE) {
                         complain(w, w->device);
-                } else if (i % 10 == 2) { /* the kernel needs a moment by itself */
+                } else if (i % 10 == 2) { /* First give the kernel a moment to release it. */
                         unmount_apart(w);
                         if (i > 10)
                                 end_holders(w, i < ASKED * 1000000 / PAUSE ? SIGTERM : SIGKILL);
@@ -275,7 +285,7 @@ static void end_and_wait(const struct work *w, size_t (*find)(dev_t, struct hold
 
 struct nesting {
         const struct work *work;
-        int depth; /* of loop devices; 0: the resource's own device */
+        int depth; /* Nesting level of loop devices; 0 for the resource's own device. */
 };
 
 static void take_away(const struct work *w, int depth);
@@ -325,7 +335,7 @@ static void take_away(const struct work *w, int depth)
                                 complain(w, busy);
                 }
         }
-        if (depth > 0) /* udev opens a loop device briefly */
+        if (depth > 0) /* Allow a second, because udev opens a loop device briefly. */
                 end_and_wait(w, holders_of_node, 1);
         make_sure(w);
 }
@@ -344,7 +354,7 @@ void stop(struct work *w)
                 w->claim = claim;
                 layers_find(w);
         }
-        if (w->number) { /* else the device was never here */
+        if (w->number) { /* Otherwise the device has never existed on this node. */
                 if (crypt_is_wanted(w))
                         above_close(w);
                 take_away(w, 0);

@@ -1,3 +1,5 @@
+/* The part of haven-mount that collects the mounts of a device from the mount table and unmounts them
+ * safely. */
 #include "mount/subtree.h"
 
 #include "base/cover.h"
@@ -11,7 +13,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-static char mount_point[PATH_MAX]; /* of the resource; empty: no subtree includes other file systems */
+/* The resource's mount point. If empty, subtrees include no other file systems. */
+static char mount_point[PATH_MAX];
 
 void subtree_set_mount_point(const char *directory)
 {
@@ -74,9 +77,9 @@ void subtree_free(struct subtree *s)
         *s = (struct subtree){0};
 }
 
-/* Users may own the directories above a mount point, and could replace one with a symbolic link to make root unmount
- * something else. The caller therefore works in the verified parent directory, with the name that this function returns.
- * NULL with errno: the path does not lead to this mount. */
+/* Changes into the verified parent directory of a mount, and returns the mount's name relative to it. Users
+ * may own the directories above a mount point, and could replace one with a symbolic link to make root
+ * unmount something else. Returns NULL and sets errno if the path does not lead to this mount. */
 static const char *enter_parent(const struct mount_entry *e)
 {
         char parent[PATH_MAX], actual[PATH_MAX];
@@ -84,14 +87,15 @@ static const char *enter_parent(const struct mount_entry *e)
         struct statx st;
 
         if (!slash || !slash[1]) {
-                errno = EBUSY; /* unmounting the root would make it read-only instead */
+                errno = EBUSY; /* Unmounting the root would make it read-only instead. */
                 return NULL;
         }
         text_format(parent, sizeof(parent), "%.*s", slash == e->point ? 1 : (int)(slash - e->point),
                     e->point);
         if (chdir(parent) == -1 || !getcwd(actual, sizeof(actual)))
                 return NULL;
-        /* statx() fails on a file system that the kernel has shut down, which must be unmounted all the same */
+        /* Ignore a failure of statx(). It fails on a file system that the kernel has shut down, which must
+         * still be unmounted. */
         bool is_other = statx(AT_FDCWD, slash + 1, AT_SYMLINK_NOFOLLOW | AT_NO_AUTOMOUNT | AT_STATX_DONT_SYNC,
                               STATX_MNT_ID, &st) == 0 &&
                         st.stx_mask & STATX_MNT_ID && (int)st.stx_mnt_id != e->id;
@@ -99,9 +103,10 @@ static const char *enter_parent(const struct mount_entry *e)
         return strcmp(parent, actual) == 0 && !is_other ? slash + 1 : NULL;
 }
 
-/* An unmount propagates to the peers of the parent mount. After "mount --rbind /dev /srv/data/chroot/dev", unmounting the
- * copy of /dev/pts would therefore unmount the machine's own. A parent that belongs to another file system is first made a
- * slave, through the nearest ancestor that a path leads to. Returns 0 or a negative errno. */
+/* Keeps an unmount from propagating to the peers of the parent mount. Otherwise, after "mount --rbind /dev
+ * /srv/data/chroot/dev", unmounting the copy of /dev/pts would unmount the machine's own. A parent that
+ * belongs to another file system is made a slave mount, through the nearest ancestor that a path leads to.
+ * Returns 0 or a negative errno. */
 static int stop_propagation(const struct subtree *s, const struct mount_entry *e)
 {
         const struct mount_entry *above = find_id(s, e->parent);

@@ -1,5 +1,6 @@
-/* subtree.h - the mounts of one device in one mount namespace, and the other file systems that are mounted on
- * those of them that lie at or below the resource's mount point. Nothing else is ever unmounted. */
+/* A subtree is the set of mounts that haven-mount removes in one mount namespace. It consists of all mounts
+ * of one device, and the other file systems that are mounted on them at or below the resource's mount point.
+ * Nothing else is ever unmounted. */
 #pragma once
 
 #include "base/mounts.h"
@@ -10,10 +11,11 @@ struct subtree {
         dev_t device;
         struct mount_table table;
         size_t count;
-        struct mount_entry **entry; /* into `table` */
+        struct mount_entry **entry; /* Pointers into `table`. */
 };
 
-/* Sets the resource's mount point, which must contain no symbolic links. Until then, a subtree has only the device's mounts. */
+/* Sets the resource's mount point, which must contain no symbolic links. Until this is called, a subtree has
+ * only the device's mounts. */
 void subtree_set_mount_point(const char *directory);
 
 /* Reads the subtree as process `pid` sees it. Returns 0, or a negative errno and an empty subtree. */
@@ -21,10 +23,10 @@ int subtree_read(pid_t pid, dev_t device, struct subtree *ret);
 void subtree_free(struct subtree *s);
 
 bool subtree_has_id(const struct subtree *s, int id);
-/* Whether the path is at or below one of the mount points. No file is accessed. */
+/* Returns true if the path is at or below one of the mount points. No file is accessed. */
 bool subtree_has_path(const struct subtree *s, const char *path);
 
-/* Unmounts one leaf in the caller's namespace, and changes the working directory. The subtree must then be read again: the
- * unmount may have propagated, so that another of its paths leads to the file system that was hidden there. Returns 0, or a
- * negative errno and in `failed` the path of a mount that remains. */
+/* Unmounts one leaf in the caller's namespace, and changes the working directory. The subtree must then be
+ * read again: the unmount may have propagated, so that another of its paths leads to the file system that was
+ * hidden there. Returns 0, or a negative errno with the path of a remaining mount in `failed`. */
 int subtree_unmount_one(const struct subtree *s, char failed[static PATH_MAX]);

@@ -1,3 +1,4 @@
+/* The part of haven-mount that finds, takes over, activates and deactivates LVM logical volumes. */
 #include "mount/layers.h"
 
 #include "agent/agent.h"
@@ -10,9 +11,9 @@
 #include <unistd.h>
 
 #define PROGRAM "/sbin/lvm"
-#define WHOSE   6 /* the word of a report's command that says of what */
+#define WHOSE   6 /* Index of the argument that names the volume or group in a report command. */
 
-/* "GROUP|NAME|OWNER" */
+/* Parses the output "GROUP|NAME|OWNER" of lvs. */
 static bool read_volume(const char *said, struct volume *v)
 {
         char group[128], name[128];
@@ -40,7 +41,8 @@ bool volume_find(const char *device, struct volume *ret_volume)
                 return true;
         if (access(device, F_OK) == -1)
                 return false;
-        /* an active volume: its mapping may be older than what another node has written to the LVM metadata */
+        /* The volume is active but its metadata cannot be read. Fail, because its mapping may be older than
+         * what another node has written to the metadata. */
         (void)run(argv, said);
         fail(AGENT_FAILED, "cannot read the LVM metadata of %s: %s", device, said);
 }
@@ -51,7 +53,8 @@ static const char *group_of(const struct volume *v, char group[static VOLUME_NAM
         return group;
 }
 
-/* How many different disks a command of LVM names, as "/dev/sdb" or "/dev/sdb(0)"; the last of them goes to `disk`. */
+/* Runs an LVM report and counts the different disks in it, which appear as "/dev/sdb" or "/dev/sdb(0)".
+ * Stores the last one in `disk`. */
 static int count_disks(char *const *argv, char disk[static VOLUME_NAME])
 {
         char said[SAID], *save = NULL;
@@ -59,7 +62,7 @@ static int count_disks(char *const *argv, char disk[static VOLUME_NAME])
 
         disk[0] = '\0';
         if (run_report(argv, said) != 0) {
-                (void)run(argv, said); /* why */
+                (void)run(argv, said); /* Run it again to get the error message. */
                 fail(AGENT_FAILED, "cannot determine the physical volume of %s: %s", argv[WHOSE], said);
         }
         for (char *word = strtok_r(said, " ,", &save); word; word = strtok_r(NULL, " ,", &save)) {
@@ -82,7 +85,7 @@ dev_t volume_disk(const struct volume *v)
         struct stat st;
         int count = count_disks(own, disk);
 
-        if (count == 0) /* it lies on other volumes */
+        if (count == 0) /* The volume is built on other volumes. */
                 count = count_disks(all, disk);
         if (count != 1 || stat(disk, &st) == -1)
                 fail(AGENT_ARGUMENTS,
@@ -91,7 +94,8 @@ dev_t volume_disk(const struct volume *v)
         return st.st_rdev;
 }
 
-/* The cluster has given this node the group, with all that was another node's: also its volumes, which bear that one's name. */
+/* Changes the system ID of the volume group to this node. The cluster has assigned the group to this node,
+ * which entitles it to the volumes of the previous owner. */
 static void take_over(const struct work *w, const struct volume *v)
 {
         char said[SAID], group[VOLUME_NAME], before[VOLUME_NAME + 32], own[VOLUME_NAME] = "";
@@ -132,12 +136,13 @@ void volume_open(const struct work *w, const struct volume *v)
                 take_over(w, v);
         if (run(activate, said) != 0)
                 fail(AGENT_FAILED, "cannot activate the logical volume %s: %s", w->device, said);
-        /* for somebody who uses it, too: what it is made of may have changed on another node */
+        /* Refresh an already active volume, even if it is in use, because another node may have changed its
+         * layout. */
         if (was_active && run(again, said) != 0)
                 fail(AGENT_FAILED,
                      "cannot refresh the already active logical volume %s with 'lvchange --refresh': %s",
                      w->device, said);
-        if (access(w->device, F_OK) == -1) /* without udev nobody else does */
+        if (access(w->device, F_OK) == -1) /* Without udev, nothing else creates the device node. */
                 (void)run(make_names, said);
 }
 
