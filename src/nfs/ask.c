@@ -1,4 +1,5 @@
-/* A minimal client of RPC, rpcbind and NFS version 4 for health checks (RFC 5531, RFC 1833, RFC 7530). */
+/* A minimal client for RPC, rpcbind and NFS version 4, with which haven-nfs checks the server (RFC 5531, RFC
+ * 1833, RFC 7530). */
 #include "base/bytes.h"
 #include "nfs/nfs.h"
 
@@ -9,7 +10,7 @@
 #include <unistd.h>
 
 #define LAST_FRAGMENT 0x80000000u
-#define CALL_MAX      2048 /* bytes: an export path has at most 128 components, which take 12 bytes each */
+#define CALL_MAX      2048 /* An export path has at most 128 components, with 12 bytes of overhead each. */
 #define REPLY_MAX     2048
 #define CALL_ID       0x6861766e
 
@@ -19,13 +20,14 @@ enum { OP_GETFH = 10, OP_LOOKUP = 15, OP_PUTROOTFH = 24 };
 
 const char *probe_address(const struct server *s)
 {
-        /* A wildcard is no source address, and in a list of clients it would admit every host. */
+        /* A wildcard is not a valid source address, and in a list of clients it would admit every host. */
         if (strcmp(s->address, "::") == 0)
                 return "::1";
         return s->address[0] && strcmp(s->address, "0.0.0.0") != 0 ? s->address : "127.0.0.1";
 }
 
-/* The connection comes from probe_address() as well, because the exports admit that address. */
+/* Connects to the server. The source address is also probe_address(), because the exports admit that
+ * address. */
 static int connect_to(const struct server *s, int ms)
 {
         struct sockaddr_in6 six = {.sin6_family = AF_INET6};
@@ -57,18 +59,18 @@ static void put_zeros(struct writer *w, size_t count)
 
 void rpc_put_call(struct writer *w, const struct rpc_call *call)
 {
-        uint32_t credentials = call->as_root ? 20 : 0; /* all zero: root, with no host name */
+        uint32_t credentials = call->as_root ? 20 : 0; /* All zeros, which means root without a host name. */
 
         put_u32(w, call->id);
-        put_u32(w, 0); /* a call */
-        put_u32(w, 2); /* of RPC version 2 */
+        put_u32(w, 0); /* Message type: call. */
+        put_u32(w, 2); /* RPC version. */
         put_u32(w, call->program);
         put_u32(w, call->version);
         put_u32(w, call->procedure);
         put_u32(w, credentials ? AUTH_SYS : AUTH_NONE);
         put_u32(w, credentials);
         put_zeros(w, credentials);
-        put_u32(w, AUTH_NONE); /* the verifier */
+        put_u32(w, AUTH_NONE); /* The verifier. */
         put_u32(w, 0);
 }
 
@@ -91,9 +93,9 @@ bool rpc_get_reply(struct reader *r)
 {
         uint32_t direction = get_u32(r);
 
-        if (direction != 1 || get_u32(r) != 0) /* not a reply, or denied */
+        if (direction != 1 || get_u32(r) != 0) /* Not a reply, or the call was denied. */
                 return false;
-        (void)get_u32(r); /* the verifier */
+        (void)get_u32(r); /* Skip the verifier. */
         (void)get_bytes(r, ((size_t)get_u32(r) + 3) / 4 * 4);
         return get_u32(r) == 0 && !r->failed;
 }
@@ -102,12 +104,13 @@ static void begin_call(struct writer *w, uint8_t call[static CALL_MAX], uint32_t
                        uint32_t procedure)
 {
         writer_init(w, call, CALL_MAX);
-        put_u32(w, 0); /* the record mark, which exchange() fills in */
+        put_u32(w, 0); /* The record mark, which exchange() fills in. */
         rpc_put_call(w, &(struct rpc_call){CALL_ID, program, version, procedure,
                                            program == RPC_NFS && procedure != PROCEDURE_NULL});
 }
 
-/* Sends the call that `w` has written. True if the server has replied to it; `r` then stands after the reply's ID. */
+/* Sends the call that `w` has written. Returns true if the server has replied to it. `r` is then positioned
+ * after the reply's ID. */
 static bool exchange(const struct server *s, int ms, uint8_t *call, const struct writer *w, struct reader *r)
 {
         static uint8_t reply[REPLY_MAX];
@@ -134,7 +137,8 @@ bool ask_null(const struct server *s, int ms)
         struct reader r;
 
         begin_call(&w, call, RPC_NFS, 4, PROCEDURE_NULL);
-        return exchange(s, ms, call, &w, &r); /* a server without version 4 uses the port, too */
+        /* Any reply counts, because a server without version 4 also occupies the port. */
+        return exchange(s, ms, call, &w, &r);
 }
 
 bool ask_program(uint32_t program, uint32_t version, int port, int ms)
@@ -172,8 +176,8 @@ int ask_lookup(const struct server *s, const char *path, int ms)
         for (const char *at = path; *at; at++)
                 components += at[0] == '/' && at[1] != '\0';
         begin_call(&w, call, RPC_NFS, 4, PROCEDURE_COMPOUND);
-        put_u32(&w, 0); /* no tag */
-        put_u32(&w, 0); /* minor version 0, which needs no session */
+        put_u32(&w, 0); /* An empty tag. */
+        put_u32(&w, 0); /* Minor version 0, which needs no session. */
         put_u32(&w, components + 2);
         put_u32(&w, OP_PUTROOTFH);
         for (const char *at = path; components-- > 0;) {

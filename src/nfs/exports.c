@@ -1,4 +1,5 @@
-/* The exported directories, and the health check that looks them up as a client does. */
+/* The part of haven-nfs that resolves the exported directories, and checks them by looking them up as a
+ * client does. */
 #include "agent/agent.h"
 #include "agent/called.h"
 #include "base/mounts.h"
@@ -11,7 +12,7 @@
 #include <sys/statvfs.h>
 
 #define LOOKUP_MS    10000
-#define STATE_BYTES  (1024ULL * 1024) /* of free space for client records, each of which is a directory */
+#define STATE_BYTES  (1024ULL * 1024) /* Free space required for the client records, which are directories. */
 #define STATE_INODES 16
 
 enum { NFS4_OK = 0, NFS4ERR_NOENT = 2, NFS4ERR_ACCESS = 13, NFS4ERR_DELAY = 10008, NFS4ERR_GRACE = 10013 };
@@ -42,7 +43,7 @@ const char *export_directory(const struct server *s, const char *path, char real
         return realpath(path, real) && moves_with_group(s, real) && !strpbrk(real, "\"'\\\n") ? real : path;
 }
 
-/* False with the reason in `why`: clients cannot mount the export. */
+/* Returns false, with the reason in `why`, if clients cannot mount the export. */
 static bool is_exported(const struct server *s, const char *path, char *why, size_t size)
 {
         char real[PATH_MAX];

@@ -1,5 +1,6 @@
-/* Lock recovery for NFSv3. ganesha grants the locks, and rpc.statd records each client that holds one in the state directory.
- * At a start, those records move to a second directory, and a notifier process asks the clients to reclaim their locks. */
+/* NFSv3 lock recovery in haven-nfs. ganesha grants the locks, and rpc.statd records each client that holds
+ * one in the state directory. At a start, those records move to a second directory, and a notifier process
+ * asks the clients to reclaim their locks. */
 #include "agent/agent.h"
 #include "agent/called.h"
 #include "base/file.h"
@@ -20,7 +21,7 @@
 #include <unistd.h>
 
 #define STATD      "/usr/sbin/rpc.statd"
-#define STATD_HOME "/run/statd" /* in its own /run */
+#define STATD_HOME "/run/statd" /* Inside the private /run of rpc.statd. */
 #define MONITORED  "v3clients"
 #define TO_NOTIFY  "v3notify"
 #define COUNTER    "v3state"
@@ -50,7 +51,7 @@ static const char *record_of(const struct server *s, const char *suffix, char pa
         return path;
 }
 
-/* Returns 0 in the child, which is then detached. */
+/* Forks a daemon and records its PID. Returns 0 in the detached child, and the PID in the parent. */
 static pid_t spawn(const struct server *s, const char *name)
 {
         char record[PATH_MAX], log[PATH_MAX], text[16];
@@ -96,7 +97,7 @@ bool locks_can_start(const struct server *s, bool is_shared, char *why, size_t s
                         text_copy(why, size, "NFSv3 requires rpcbind, which does not answer on port 111");
                         return false;
                 }
-                /* a registration outlives a daemon that was killed */
+                /* Also call the service, because a registration outlives a daemon that was killed. */
                 if (port > 0 && !is_shared && !locks_are_running(s) && !process_find(s->record) &&
                     ask_program(v->program, v->version, port, PROBE_MS)) {
                         text_format(why, size,
@@ -121,7 +122,8 @@ static int open_directory(const struct server *s, const char *name)
         return fd;
 }
 
-/* rpc.statd runs as the owner of its directory. The user's ID may differ between the nodes. */
+/* Gives the directory to the statd user, because rpc.statd runs as the owner of its directory. The user's ID
+ * may differ between the nodes. */
 static void give_to_statd(const struct server *s, int directory)
 {
         const struct passwd *user = getpwnam("statd");
@@ -132,7 +134,8 @@ static void give_to_statd(const struct server *s, int directory)
                      strerror(errno));
 }
 
-/* While it starts, ganesha also tells rpc.statd to forget the clients, so their records are moved away first. */
+/* Moves the client records to the notifier's directory. This must happen before ganesha starts, because
+ * ganesha then tells rpc.statd to forget all clients. */
 static void retire_records(const struct server *s)
 {
         int from = open_directory(s, MONITORED), to = open_directory(s, TO_NOTIFY);
@@ -199,8 +202,9 @@ void locks_start(const struct server *s)
         }
 }
 
-/* A client ignores a notification with the state number that it has seen last. The number is odd, and grows with each start.
- * The clock keeps it growing if the disk is full. */
+/* Returns the state number for this start. A client ignores a notification with the state number that it has
+ * seen last, so the number must grow with each start. It is always odd. The clock keeps it growing even if
+ * the disk is full. */
 static uint32_t next_state(const struct server *s)
 {
         char path[PATH_MAX], text[16];
@@ -214,7 +218,8 @@ static uint32_t next_state(const struct server *s)
         return state;
 }
 
-/* havend notices at once when all processes of a resource have exited, so rpc.statd must not outlive ganesha. */
+/* Notifies the clients, and stops rpc.statd when ganesha exits. haven-core notices a failure at once only if
+ * all processes of the resource have exited, so rpc.statd must not outlive ganesha. */
 static void __attribute__((noreturn)) run_notifier(const struct server *s, pid_t ganesha, uint32_t state)
 {
         char path[PATH_MAX];
@@ -232,7 +237,8 @@ void locks_recover(const struct server *s, pid_t ganesha)
 {
         uint32_t state = next_state(s);
 
-        /* a client does not repeat a reclaim that rpcbind has refused */
+        /* Wait until all services are registered, because a client does not repeat a reclaim that rpcbind has
+         * refused. */
         for (const struct service *v = services; v < services + COUNT(services); v++)
                 for (int i = 0; !is_available(v, PROBE_MS); i++) {
                         if (i == CHECK_MS * 1000 / PAUSE)

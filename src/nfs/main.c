@@ -1,9 +1,10 @@
-/* haven-nfs - an NFS server that moves with its group: the resource `nfs`.
+/* The haven-nfs helper program, which implements the `nfs` resource: an NFS server that moves with its
+ * group.
  *
- * It is called as an agent of the Open Cluster Framework is, by havend, and runs nfs-ganesha, one for each group.
- * Clients keep their files open and locked over a takeover, because three things move with the group: what the
- * server remembers of them, the numbers in their file handles, and the name that it has for them. That is the
- * host's name, so the server gets one of its own. */
+ * haven-core calls the program like an OCF agent, and it runs one nfs-ganesha server per group. Clients keep
+ * their open files and locks across a failover, because three things move with the group: the server's
+ * records of its clients, the IDs in the file handles, and the server's name. ganesha uses the host name as
+ * its name, so each server gets a private host name. */
 #include "agent/agent.h"
 #include "agent/called.h"
 #include "base/file.h"
@@ -23,13 +24,14 @@
 #include <unistd.h>
 
 #define PROGRAM      "/usr/bin/ganesha.nfsd"
-#define SETTINGS     "/run/ganesha/haven.conf" /* in the server's own /run */
+#define SETTINGS     "/run/ganesha/haven.conf" /* Inside the server's private /run. */
 #define LOG_MAX      65536
-#define ADMITS_PROBE "probe\n" /* follows the process ID in the record */
+#define ADMITS_PROBE "probe\n" /* Follows the process ID in the record. */
 
-/* --- the process --- */
+/* --- The server process --- */
 
-/* A server that an earlier release started hides its exports from the health check if `clients` is set. */
+/* Returns true if the running server lets the health check see its exports. A server that an earlier release
+ * started does not if `clients` is set. */
 static bool admits_probe(const struct server *s)
 {
         char text[32];
@@ -39,7 +41,8 @@ static bool admits_probe(const struct server *s)
         return !s->clients[0] || strstr(text, ADMITS_PROBE);
 }
 
-/* Its last complaint; what it says before is the same each time. */
+/* Gets the last critical or fatal message from ganesha's log. The messages before it are the same at every
+ * start. */
 static void last_words(const struct server *s, char *text, size_t size)
 {
         static char log[LOG_MAX + 1];
@@ -62,7 +65,7 @@ static void last_words(const struct server *s, char *text, size_t size)
                 text_format(text, size, "%.*s", (int)strcspn(found, "\n"), found);
 }
 
-/* --- starting --- */
+/* --- Starting --- */
 
 static void __attribute__((noreturn)) serve(const struct server *s)
 {
@@ -91,8 +94,9 @@ static int remove_one(const char *path, const struct stat *st, int type, struct 
         return 0;
 }
 
-/* At each start ganesha begins a new directory of its clients, and points to it once all have had time to come back. One that was
- * killed before leaves its own, which nobody reads any more. */
+/* Removes abandoned client recovery directories. At each start, ganesha creates a new directory, and points a
+ * symbolic link to it when the grace period has ended. A ganesha that was killed before then leaves a
+ * directory that is never read again. */
 static void forget_unfinished(const struct server *s)
 {
         char path[PATH_MAX], kept[PATH_MAX];
@@ -157,12 +161,13 @@ static void start(const struct server *s)
         }
         if (s->nfsv3)
                 locks_recover(s, child);
-        (void)exports_check(s, why, sizeof(why)); /* the monitor reports a partial failure */
+        (void)exports_check(s, why, sizeof(why)); /* A partial failure is reported by the monitor action. */
 }
 
-/* --- the rest --- */
+/* --- Other actions --- */
 
-/* What clients have not been told to be on the disk they send again: it may be killed. */
+/* Stops the server, by SIGKILL if necessary. That is safe, because clients resend any write that was not
+ * confirmed to be on disk. */
 static void stop(const struct server *s)
 {
         locks_stop(s);
@@ -191,7 +196,8 @@ static void monitor(const struct server *s)
                 fail(AGENT_DEGRADED, "%s", exports[0] ? exports : state);
 }
 
-/* Distributions keep ganesha's modules in different directories. */
+/* Returns true if ganesha's VFS module is installed. Distributions keep the modules in different
+ * directories. */
 static bool has_vfs_module(void)
 {
         glob_t found;
@@ -202,8 +208,8 @@ static bool has_vfs_module(void)
         return error != GLOB_NOMATCH;
 }
 
-/* The readiness check on a node that does not run the server. The virtual IP is not on this node, so only a server that
- * listens on all addresses can be in the way. havend itself checks that the program is installed. */
+/* Checks readiness on a node that does not run the server. The virtual IP is not on this node, so only a
+ * server that listens on all addresses can conflict. haven-core itself checks that ganesha is installed. */
 static void check_ready(const struct server *s, bool port_is_shared)
 {
         const struct server other = {.address = "", .port = s->port};

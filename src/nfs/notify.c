@@ -1,6 +1,9 @@
-/* Sends SM_NOTIFY to the status monitor of each NFSv3 client that held a lock, which makes the client reclaim its locks. A
- * client knows the server by the virtual IP that it has mounted. The records do not say which one that is, so each client is
- * notified from every virtual IP of its address family, as soon as this node has that address. */
+/* The notifier process of haven-nfs. It sends SM_NOTIFY to the status monitor of each NFSv3 client that held
+ * a lock, which makes the client reclaim its locks.
+ *
+ * A client knows the server by the virtual IP that it has mounted. The records do not say which one that is,
+ * so each client is notified from every virtual IP of its address family, as soon as this node has that
+ * address. */
 #include "base/ip.h"
 #include "base/text.h"
 #include "nfs/nfs.h"
@@ -14,8 +17,8 @@
 #include <unistd.h>
 
 #define TICK_MS         250
-#define RETRY_MS        1000  /* during the grace period */
-#define LATE_RETRY_MS   30000 /* afterwards, a client can only learn that it has lost its locks */
+#define RETRY_MS        1000  /* Retry interval during the grace period. */
+#define LATE_RETRY_MS   30000 /* Afterwards, a client can only learn that it has lost its locks. */
 #define GIVE_UP_MS      (15 * 60 * 1000)
 #define PACKET_MAX      512
 #define RPCBIND_GETADDR 3
@@ -23,8 +26,8 @@
 
 struct notification {
         struct ip client;
-        size_t source; /* an index of `source` and `socket` */
-        uint16_t port; /* of the client's status monitor; 0: its rpcbind is being asked */
+        size_t source; /* Index into the notifier's `source` and `socket`. */
+        uint16_t port; /* Port of the client's status monitor, or 0 while its rpcbind is being asked. */
         bool acknowledged;
         int64_t due_ms;
 };
@@ -33,7 +36,7 @@ struct notifier {
         uint32_t state, first_id;
         size_t source_count, count;
         struct ip *source;
-        struct pollfd *socket; /* one for each source, -1 until it is bound; the last entry cancels */
+        struct pollfd *socket; /* One per source, -1 until it is bound. The last entry is `cancel`. */
         struct notification *list;
 };
 
@@ -88,7 +91,8 @@ static void add_client(struct notifier *n, const char *address)
                 }
 }
 
-/* The sixth field of each line is the client's address. A power failure can leave a record under its temporary name. */
+/* Adds the clients in one record file. The sixth field of each line is the client's address. The file name is
+ * not used, because a power failure can leave a record under its temporary name. */
 static void read_record(struct notifier *n, int directory, const char *name)
 {
         char text[4096], address[64], *rest = text;
@@ -121,7 +125,8 @@ static void bind_sources(struct notifier *n)
         }
 }
 
-/* The ID of a call names the notification, and its lowest bit the step. */
+/* Sends the next call of a notification. The call's ID encodes the notification's index, and its lowest bit
+ * the step: rpcbind or SM_NOTIFY. */
 static void send_call(const struct notifier *n, size_t index)
 {
         const struct notification *t = &n->list[index];
@@ -145,14 +150,15 @@ static void send_call(const struct notifier *n, size_t index)
                 put_u32(&w, RPC_STATD);
                 put_u32(&w, 1);
                 rpc_put_string(&w, "udp6", 4);
-                put_u64(&w, 0); /* no address and no owner */
+                put_u64(&w, 0); /* An empty address and an empty owner. */
         }
         socklen_t size = ip_to_sockaddr(&t->client, t->port ? t->port : PORT_RPCBIND, &to);
         (void)sendto(n->socket[t->source].fd, packet, (size_t)(w.at - packet), 0, (struct sockaddr *)&to,
                      size);
 }
 
-/* GETADDR returns an IPv6 address that is followed by the two bytes of the port, as in "::.15.206". 0: there is none. */
+/* Returns the port in an rpcbind reply, or 0 if there is none. For IPv6, GETADDR returns an address followed
+ * by the two bytes of the port, as in "::.15.206". */
 static uint16_t get_port(struct reader *r, int family)
 {
         char text[64];
@@ -185,7 +191,8 @@ static void receive_reply(struct notifier *n, int fd)
                 send_call(n, id / 2);
 }
 
-/* Returns whether any notification is unacknowledged. A retry begins with rpcbind, because the port may have changed. */
+/* Sends the notifications that are due. Returns true if any is unacknowledged. A retry begins with rpcbind,
+ * because the port may have changed. */
 static bool send_due(struct notifier *n, int64_t now, int retry_ms)
 {
         bool waiting = false;
@@ -202,8 +209,8 @@ static bool send_due(struct notifier *n, int64_t now, int retry_ms)
         return waiting;
 }
 
-/* Lasts at least for the grace period: a client that has not reclaimed its locks when the server moves again must still be
- * on record. False: canceled. */
+/* Notifies the clients, and returns false if canceled. This lasts at least for the grace period, because a
+ * client that has not yet reclaimed its locks must still be on record if the server moves again. */
 static bool run_notifications(struct notifier *n, int grace_ms)
 {
         int64_t start = now_ms();

@@ -1,4 +1,4 @@
-/* The daemons of an NFS server: how they are detached, isolated, found and stopped. */
+/* The part of haven-nfs that detaches, isolates, finds and stops the daemons of an NFS server. */
 #include "base/file.h"
 #include "base/privilege.h"
 #include "base/text.h"
@@ -15,9 +15,10 @@
 #include <unistd.h>
 
 #define RPCBIND_SOCKET "/run/rpcbind.sock"
-#define TERM_PAUSES    40 /* between SIGTERM and SIGKILL */
+#define TERM_PAUSES    40 /* Pauses between SIGTERM and SIGKILL. */
 
-/* A process that has exited has no executable, even before it is reaped. */
+/* Returns true if `pid` is a running daemon of this resource type. A process that has exited has no
+ * executable, even before it is reaped. */
 static bool is_daemon(pid_t pid)
 {
         char path[64], program[PATH_MAX];
@@ -88,8 +89,8 @@ void bind_mount(int source, const char *target)
         close(source);
 }
 
-/* A host name and a /run of its own: two servers share neither a name on the bus nor a file there. Names are not
- * looked up; they would keep clients waiting where that hangs. */
+/* Gives the process a private host name and /run, so that two servers share neither a D-Bus name nor a file
+ * there. Also hides /etc/resolv.conf, because a hanging DNS lookup would keep clients waiting. */
 void set_apart(const struct server *s)
 {
         must(unshare(CLONE_NEWUTS | CLONE_NEWNS),
@@ -108,5 +109,6 @@ void set_apart(const struct server *s)
         }
         int fd = open("/run/no-resolver", O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
         close(fd);
-        (void)mount("/run/no-resolver", "/etc/resolv.conf", NULL, MS_BIND, NULL); /* it may be missing */
+        /* The file may not exist. */
+        (void)mount("/run/no-resolver", "/etc/resolv.conf", NULL, MS_BIND, NULL);
 }

@@ -1,3 +1,4 @@
+/* The part of haven-nfs that generates the configuration file of nfs-ganesha. */
 #include "base/privilege.h"
 #include "base/text.h"
 #include "nfs/nfs.h"
@@ -8,15 +9,17 @@
 #include <string.h>
 
 #define EXPORTS_MAX 512
-/* Seconds more than the lease in which clients may claim their locks. It counts from the server's start, and they come with
- * the address, after all that is started in between; who comes too late gets errors for ever. It ends when all have come. */
+/* Seconds by which the grace period for reclaiming locks exceeds the NFS lease. The period starts with the
+ * server, but clients can connect only after the virtual IP and all resources before it have started. A
+ * client that is too late gets errors permanently. The period ends early when all clients have reclaimed. */
 #define GRACE_MORE 30
-/* Clients of Linux renew theirs after two thirds of it, but never sooner than after five seconds: with less, one that writes
- * nothing for a while loses its locks, and gets errors for them. */
+/* The minimum NFS lease. Linux clients renew after two thirds of the lease, but never sooner than after five
+ * seconds. With a shorter lease, a client that is idle for a while loses its locks and gets errors. */
 #define LEASE_LEAST 10
-#define LEASE_MAX   120 /* ganesha's */
+#define LEASE_MAX   120 /* ganesha's limit. */
 
-/* Clients' file handles have this number in them, so it follows from the path and not from the order. */
+/* Returns the export ID. The ID is part of the clients' file handles, so it is derived from the path and not
+ * from the order of the exports. */
 static unsigned number_of(const char *path)
 {
         return text_id(path) % 65535 + 1;
@@ -46,7 +49,8 @@ static void write_clients(const struct server *s, FILE *to)
         }
         fprintf(to, "; Access_Type = %s;%s }\n", s->read_only ? "RO" : "RW",
                 s->nfsv3 ? " Protocols = 3, 4;" : "");
-        /* For the health check. The first matching block applies, so this one restricts no configured client. */
+        /* Admit the health check. The first matching block applies, so this one restricts no configured
+         * client. */
         fprintf(to, "  CLIENT { Clients = %s; Access_Type = MDONLY_RO; Squash = All_Squash; }\n",
                 probe_address(s));
 }
@@ -95,7 +99,8 @@ int settings_write(const struct server *s, FILE *to)
          * the unknown setting. */
         if (!privilege_has(CAP_SYS_RESOURCE) || privilege_in_user_namespace())
                 fputs(" Allow_Set_Io_Flusher_Fail = true;", to);
-        /* "fs" forgets at its second start who has not come back since the first one */
+        /* Use the backend fs_ng. On a second start, the backend "fs" would forget the clients that have not
+         * returned since the first. */
         fprintf(to,
                 " }\nNFSv4 { Lease_Lifetime = %d; Grace_Period = %d; RecoveryBackend = fs_ng; RecoveryRoot = \"%s\"; "
                 "Only_Numeric_Owners = true; }\nLOG { Default_Log_Level = EVENT; }\n",
