@@ -1,9 +1,9 @@
-/* haven-fence-disk: a fence agent, by the fence-agents' convention, that gives a node a poison pill
- * (pill/pill.h).
+/* The haven-fence-disk program, which fences a node by writing a poison pill (pill/pill.h). It follows the
+ * calling convention of the fence-agents package, and haven-core runs it for `agent = disk`.
  *
- * Started by havend for `agent = disk`. "off" is done only when the node has taken the pill and its own
- * watchdog has had the time to reset it, or when it lived and then shows another boot. What does not read its
- * pills is not switched off by one: then the pill is taken back, and it failed. */
+ * The action "off" succeeds in only two cases: the node has accepted the pill and its watchdog has had time
+ * to reset it, or the node was seen running and then shows a different boot ID. A node that does not read its
+ * pills cannot be fenced in this way. The pill is then withdrawn, and the action fails. */
 #include "base/duration.h"
 #include "base/text.h"
 #include "disk/area.h"
@@ -23,9 +23,9 @@
 #include <unistd.h>
 
 #define LOOK_MS   200
-#define ALIVE_FOR span_s(4) /* a sign of life comes each second */
+#define ALIVE_FOR span_s(4) /* Time to wait for a status update, which is due every second. */
 
-/* As told on standard input. */
+/* The parameters from standard input. */
 struct told {
         char action[16], device[256], cluster[DISK_CLUSTER], node[64], lock[256];
         int self, slot, nodes;
@@ -41,7 +41,7 @@ struct giver {
 
 static _Alignas(DISK_BLOCK) uint8_t block[DISK_BLOCK];
 
-/* The last line is what havend tells. */
+/* Prints a line and returns `status`. haven-core reports the last line of the output. */
 static int say(int status, const char *format, ...) __attribute__((format(printf, 2, 3)));
 static int say(int status, const char *format, ...)
 {
@@ -54,7 +54,7 @@ static int say(int status, const char *format, ...)
         return status;
 }
 
-/* --- what it is told --- */
+/* --- Parameters --- */
 
 static void take_key(struct told *t, const char *hex)
 {
@@ -113,7 +113,7 @@ static bool listen_to(struct told *t)
                t->slot >= 0 && t->slot < DISK_NODES_MAX && t->slot != t->self && t->nodes > 0;
 }
 
-/* --- the disk --- */
+/* --- Disk access --- */
 
 static enum disk_refusal life_read(const struct giver *g, struct disk_life *ret_life)
 {
@@ -124,8 +124,8 @@ static enum disk_refusal life_read(const struct giver *g, struct disk_life *ret_
         return disk_life_decode(block, g->header.uuid, (uint8_t)t->slot, &t->keys, ret_life);
 }
 
-/* Updates this node's block, under a lock because several agents may run at once. With `pill` NULL, the block is written
- * back unchanged. */
+/* Updates this node's block of pills, under a lock because several agents may run at once. If `pill` is NULL,
+ * the block is written back unchanged. */
 static int pill_write(const struct giver *g, const struct disk_pill *pill)
 {
         const struct told *t = g->told;
@@ -156,19 +156,22 @@ static void pause_ms(long ms)
         nanosleep(&t, NULL);
 }
 
-/* --- off --- */
+/* --- The action "off" --- */
 
-/* ANOTHER: a boot whose beginning we have not seen: it may have begun before we looked, and be alive. */
+/* What the target's status block shows. SIGN_ANOTHER means that the boot ID has changed, but the previous
+ * boot was never seen running. The new boot may have begun before the pill was written, so this proves no
+ * reset. */
 enum sign { SIGN_NONE, SIGN_TAKEN, SIGN_BOOTED, SIGN_ANOTHER };
 
-/* Only what is written while we look speaks of now: what stood there may be of a boot before the one that
- * runs, which cannot reach the disk or has just begun to. */
+/* Reads the target's status block and compares it with `life`. Only a change during the observation is
+ * evidence about the present. The initial content may be from an earlier boot, while the current boot cannot
+ * reach the disk or has only just started to write. */
 static enum sign look(const struct giver *g, struct disk_life *life, bool *alive)
 {
         struct disk_life now;
 
         if (life_read(g, &now) != DISK_OK)
-                return SIGN_NONE; /* it may be torn: the next look tells */
+                return SIGN_NONE; /* The block may be torn, so wait for the next read. */
         if (memcmp(now.boot, life->boot, PILL_BOOT) != 0)
                 return *alive ? SIGN_BOOTED : SIGN_ANOTHER;
         if (now.count == life->count)
@@ -176,11 +179,12 @@ static enum sign look(const struct giver *g, struct disk_life *life, bool *alive
         *alive = true;
         life->count = now.count;
         life->watchdog = span_max(life->watchdog, now.watchdog);
-        /* without a watchdog it may reset itself all the same: then it shows another boot */
+        /* A node without a watchdog may still reset itself, and then shows another boot ID. */
         return now.taken && now.watchdog.us ? SIGN_TAKEN : SIGN_NONE;
 }
 
-/* Its watchdog was fed for the last time before it said so. */
+/* Waits until the target's watchdog must have fired. The watchdog got its last keepalive before the target
+ * acknowledged the pill. */
 static int wait_for_the_watchdog(const struct giver *g, struct disk_life *life)
 {
         bool alive = true;
@@ -197,13 +201,13 @@ static int wait_for_the_watchdog(const struct giver *g, struct disk_life *life)
                    duration_readable(wait, text));
 }
 
-/* The time from the acknowledgment of a pill until the reset is certain. */
+/* Returns the time from the acknowledgment of a pill until the reset is certain. */
 static span reset_time(const struct giver *g, const struct disk_life *life)
 {
         return span_add(span_add(timing_stretched(life->watchdog), g->told->reset), span_s(3));
 }
 
-/* Whether the node's watchdog makes a pill reliable. If not, prints the reason. */
+/* Returns true if the node's watchdog makes a pill reliable. Otherwise prints the reason. */
 static bool watchdog_suffices(const struct giver *g, const struct disk_life *life)
 {
         span needs = span_add(reset_time(g, life), ALIVE_FOR);
@@ -265,7 +269,8 @@ static int off(const struct giver *g)
         return watchdog_suffices(g, &life) ? give(g, &life) : 1;
 }
 
-/* Tests everything that a pill needs. It never reports "off", because a silent node may only be cut off from the disk. */
+/* Tests everything that a pill needs. Never reports "off", because an unresponsive node may merely be cut off
+ * from the disk. */
 static int status(const struct giver *g)
 {
         struct disk_life first, now;

@@ -1,3 +1,4 @@
+/* Encodes and decodes the poison pill blocks on the shared disk, for haven-pill and haven-fence-disk. */
 #include "pill/pill.h"
 
 #include "base/bytes.h"
@@ -27,7 +28,7 @@ uint64_t disk_pills_place(uint8_t node)
         return disk_mail_place(node, node) + DISK_BLOCK;
 }
 
-/* --- what both have --- */
+/* --- Header, tag and checksum of both blocks --- */
 
 static void tag_make(const uint8_t *block, const uint8_t *key, uint8_t to[static TAG])
 {
@@ -83,7 +84,7 @@ static enum disk_refusal head_get(struct reader *r, const uint8_t *block, uint32
         return tag_right(block, keys) ? DISK_OK : DISK_FORGED;
 }
 
-/* --- life --- */
+/* --- The status block --- */
 
 void disk_life_encode(const struct disk_life *l, const uint8_t uuid[static DISK_UUID],
                       const struct disk_keys *keys, uint8_t block[static DISK_BLOCK])
@@ -115,12 +116,12 @@ enum disk_refusal disk_life_decode(const uint8_t block[static DISK_BLOCK],
         l.watchdog = span_ms(get_u32(&r));
         l.taken = get_u64(&r);
         l.written = get_u64(&r);
-        assert(!r.failed); /* a block is longer */
+        assert(!r.failed); /* The fields are shorter than a block. */
         *ret_life = l;
         return DISK_OK;
 }
 
-/* --- pills --- */
+/* --- The pills --- */
 
 void disk_pills_encode(const struct disk_pills *p, const uint8_t uuid[static DISK_UUID],
                        const struct disk_keys *keys, uint8_t block[static DISK_BLOCK])
@@ -157,7 +158,7 @@ enum disk_refusal disk_pills_decode(const uint8_t block[static DISK_BLOCK],
         return DISK_OK;
 }
 
-/* --- the boot --- */
+/* --- The boot ID --- */
 
 int pill_boot(uint8_t ret_boot[static PILL_BOOT])
 {

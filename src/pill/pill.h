@@ -1,49 +1,53 @@
-/* pill.h - the poison pill: how a node that is cut off, but still reads the shared disk, is told to reset
- * itself.
+/* The disk format of poison pills. A poison pill tells a node to reset itself, and works even if the node has
+ * lost its network but can still read the shared disk.
  *
- * In each node's area (format.h), where its mail to itself would stand, two blocks that it alone writes:
+ * Each node writes two blocks in its own area (disk/format.h), in the unused slot for messages to itself:
  *
- *     life    written once a second by the node's haven-pill: which boot of the machine it is, how long its
- *             watchdog takes, and which pill it has taken
- *     pills   for each node the pill that this one gave it: a number, and the boot of the machine that is to
- *             end. So a pill is void once the machine has booted again: nobody has to clear it.
+ *     life    The status block, which the node's haven-pill writes once per second: the boot ID,
+ *             the watchdog timeout and the pill that the node has accepted.
+ *     pills   The pill that this node has written for each other node: a number, and the boot ID
+ *             to reset. A pill is void after a reboot, so it never has to be cleared.
  *
- * The other reads all pills before it writes its life. Once it has taken one, its watchdog is not fed any
- * more and the machine resets itself; life says so, and whoever gave the pill believes it when the time of
- * that watchdog is over, or another boot shows itself. Silence proves nothing, for the disk may be what is
- * cut off. docs/protocol-arbiters.md shows it byte by byte. Plain data, but for pill_boot(). */
+ * The target reads all pills before it writes its status block. Once it has accepted a pill, its watchdog
+ * gets no more keepalives and the machine resets itself. The sender sees the acceptance in the status block,
+ * and considers the node reset when the watchdog timeout has passed or a new boot ID appears. A lack of
+ * updates proves nothing, because the node may only have lost the disk.
+ *
+ * docs/protocol-arbiters.md specifies every byte. Except for pill_boot(), these functions make no system
+ * calls. */
 #pragma once
 
 #include "base/instant.h"
 #include "disk/format.h"
 
-#define PILL_BOOT 16 /* /proc/sys/kernel/random/boot_id, without its dashes */
+#define PILL_BOOT 16 /* Size of /proc/sys/kernel/random/boot_id in binary. */
 
 struct disk_life {
         uint8_t node;
         uint8_t boot[PILL_BOOT];
-        uint64_t count;   /* of readings by this boot's processes, one after the other */
-        span watchdog;    /* whole ms; 0: none is armed */
-        uint64_t taken;   /* number of the pill; 0: none */
-        uint64_t written; /* seconds since 1970, for people */
+        uint64_t count;   /* Incremented each time haven-pill has read the pills. */
+        span watchdog;    /* The watchdog timeout, stored in milliseconds. 0 if none is armed. */
+        uint64_t taken;   /* Number of the accepted pill, or 0. */
+        uint64_t written; /* Seconds since 1970, for information only. */
 };
 
 struct disk_pill {
-        uint64_t number; /* 0: none */
+        uint64_t number; /* 0 if there is no pill. */
         uint8_t boot[PILL_BOOT];
-        uint64_t written; /* for people */
+        uint64_t written; /* Seconds since 1970, for information only. */
 };
 
 struct disk_pills {
-        uint8_t node; /* who gives them */
+        uint8_t node; /* The sender. */
         struct disk_pill to[DISK_NODES_MAX];
 };
 
+/* Return the byte offsets of a node's status block and of its pills. */
 uint64_t disk_life_place(uint8_t node);
 uint64_t disk_pills_place(uint8_t node);
 
-/* One block each. The first key seals, any of them opens; without keys nothing is sealed or asked for a seal.
- */
+/* Encode and decode one block each. The first key authenticates a new block, and any key is accepted when
+ * reading. With zero keys, tags are neither written nor verified. */
 void disk_life_encode(const struct disk_life *l, const uint8_t uuid[static DISK_UUID],
                       const struct disk_keys *keys, uint8_t block[static DISK_BLOCK]);
 enum disk_refusal disk_life_decode(const uint8_t block[static DISK_BLOCK],
@@ -55,5 +59,5 @@ enum disk_refusal disk_pills_decode(const uint8_t block[static DISK_BLOCK],
                                     const uint8_t uuid[static DISK_UUID], uint8_t node,
                                     const struct disk_keys *keys, struct disk_pills *ret_pills);
 
-/* Of this boot of the machine. 0 or a negative errno. */
+/* Reads the boot ID of this machine. Returns 0 or a negative errno. */
 int pill_boot(uint8_t ret_boot[static PILL_BOOT]);

@@ -1,13 +1,15 @@
-/* haven-pill: once a second reads whether another node wants this machine off (pill/pill.h), and says that it
- * lives.
+/* The haven-pill helper program. Once per second, it checks whether another node has written a poison pill
+ * for this machine (pill/pill.h), and updates this node's status block.
  *
- * Started by the core, never by hand: haven-pill DEVICE CLUSTER NODES SELF MARK, standard input the
- * supervisor's ledger, descriptor 3 a socket on which the core sends the keys. A frozen core does not stop
- * it; with a dead one it ends, and the next core starts another.
+ * Only haven-core starts it, as: haven-pill DEVICE CLUSTER NODES SELF MARK. Standard input is the
+ * supervisor's shared memory state, and descriptor 3 is a socket on which haven-core sends the keys. The
+ * program keeps running if haven-core hangs. It exits if haven-core exits, and the next haven-core starts it
+ * again.
  *
- * What it takes it takes for good: from the moment that the ledger says so the supervisor feeds no watchdog,
- * and resets the machine; and MARK says so to every core of this boot, should the supervisor be killed
- * before. Only then the disk says that the pill was taken. */
+ * Accepting a pill is irrevocable. Once the shared memory records the pill, the supervisor stops the watchdog
+ * keepalives and resets the machine. The file MARK records the pill for every later haven-core of this boot,
+ * in case the supervisor is killed first. Only after both steps does the status block on the disk acknowledge
+ * the pill. */
 #include "base/log.h"
 #include "base/privilege.h"
 #include "child/sandbox.h"
@@ -36,7 +38,7 @@ struct pill {
         struct disk_keys keys;
         struct disk_life life;
         int mark;
-        int told; /* the newest error that was logged */
+        int told; /* The error that was logged last, or 0. */
 };
 
 static _Alignas(DISK_BLOCK) uint8_t block[DISK_BLOCK];
@@ -86,7 +88,8 @@ static int look(struct pill *p)
         return 0;
 }
 
-/* Prepared anew, it is another area: the core's haven-disk says what is to be done. */
+/* Returns -ESTALE if the disk has been reinitialized. haven-core reports the remedy, because haven-disk
+ * detects this too. */
 static int same_area(struct pill *p)
 {
         struct disk_header now;
@@ -116,7 +119,7 @@ static void turn(struct pill *p)
         p->told = error;
 }
 
-/* The core's: keys, or its end. */
+/* Waits up to `wait_ms` for new keys from haven-core. Returns false if haven-core has closed the socket. */
 static bool heard_core(struct pill *p, int wait_ms)
 {
         struct pollfd from = {.fd = SOCKET, .events = POLLIN};
