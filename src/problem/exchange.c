@@ -1,4 +1,4 @@
-/* A stop-and-wait transfer of the newest report, in both directions at once. */
+/* Transfers the newest problem report with a stop-and-wait protocol, in both directions at once. */
 #include "problem/exchange.h"
 
 #include <assert.h>
@@ -7,12 +7,14 @@
 #include <string.h>
 
 #define PIECE_MAX 512
-/* An unacknowledged piece is repeated only in every fourth heartbeat. On a path that drops large packets, the heartbeats in
- * between still arrive. */
-#define REPEAT_EVERY   4
-#define CONFIRM_EVERY  span_s(5)
-#define ANNOUNCE_EVERY span_s(1)  /* to a peer that has sent nothing, such as one of an earlier release */
-#define TEXTS_EVERY    span_s(5)  /* for a report in which only causes and remedies have changed */
+/* An unacknowledged piece is repeated only in every fourth heartbeat. On a path that drops large packets, the
+ * heartbeats in between still arrive. */
+#define REPEAT_EVERY  4
+#define CONFIRM_EVERY span_s(5)
+/* Interval for a peer that has sent nothing, such as one that runs an earlier release. */
+#define ANNOUNCE_EVERY span_s(1)
+/* Minimum interval between reports that differ only in causes and remedies. */
+#define TEXTS_EVERY    span_s(5)
 #define DELIVERY_LIMIT span_s(10) /* a slow peer delays the next report at most this long */
 
 enum { FLAG_WANTS_ACK = 1 };
@@ -25,12 +27,12 @@ struct position {
 
 struct peer {
         bool heard, ack_due;
-        struct position acked; /* of this node's report */
-        struct position sent;  /* where the last piece began */
-        unsigned skipped;      /* heartbeats since then */
+        struct position acked; /* how much of this node's report the peer has acknowledged */
+        struct position sent;  /* start of the last piece that was sent */
+        unsigned skipped;      /* heartbeats since that piece was sent */
         instant written_at;
 
-        struct position received; /* of the peer's report */
+        struct position received; /* how much of the peer's report has arrived */
         uint8_t *incoming;        /* NULL once the report is complete */
         uint32_t incoming_size;
         bool has_report;
@@ -152,7 +154,8 @@ int problem_exchange_publish(struct problem_exchange *x, const struct problem_li
         return 0;
 }
 
-/* Whether this heartbeat carries the piece that begins at `offset`. */
+/* Returns whether this heartbeat carries the piece that begins at `offset`, and records the transmission if
+ * so. */
 static bool takes_piece(const struct problem_exchange *x, struct peer *p, uint32_t offset)
 {
         if (!p->heard || is_delivered(x, p))

@@ -1,4 +1,4 @@
-/* Merging, sorting and encoding lists of problems. */
+/* Merges, sorts and encodes lists of problems. */
 #include "problem/list.h"
 
 #include "base/bytes.h"
@@ -45,7 +45,7 @@ struct problem *problem_list_find(const struct problem_list *list, const struct 
         return NULL;
 }
 
-/* The index of the first item that does not sort before `p`. */
+/* Returns the index of the first item that does not sort before `p`. */
 static size_t lower_bound(const struct problem_list *list, const struct problem *p)
 {
         size_t low = 0, high = list->count;
@@ -134,7 +134,7 @@ int problem_list_encode(const struct problem_list *list, uint8_t **ret_bytes, si
         return 0;
 }
 
-/* Bytes after the known members belong to a later release, and are ignored. */
+/* Decodes one problem. Any bytes after the known members come from a later release, and are ignored. */
 static bool decode_problem(struct reader *r, struct problem *p)
 {
         uint8_t severity = get_u8(r), flags = get_u8(r);

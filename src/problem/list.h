@@ -1,11 +1,11 @@
-/* list.h - a list of problems: the report of one node, or the union of the reports of all nodes. */
+/* A list of problems: the report of one node, or the union of the reports of all nodes. */
 #pragma once
 
 #include "problem/problem.h"
 
 #include <stddef.h>
 
-#define PROBLEM_REPORT_MAX   128 /* problems in the report of one node */
+#define PROBLEM_REPORT_MAX   128 /* maximum number of problems in the report of one node */
 #define PROBLEM_REPORT_BYTES ((size_t)PROBLEM_REPORT_MAX * 1024)
 
 /* All zero is the empty list. */
@@ -16,19 +16,22 @@ struct problem_list {
 
 /* Frees the items and leaves the empty list. */
 void problem_list_free(struct problem_list *list);
-/* 0 or -ENOMEM. */
+/* Appends a copy of `p`. Returns 0 or -ENOMEM. */
 int problem_list_append(struct problem_list *list, const struct problem *p);
-/* The item with the same identity, or NULL. */
+/* Returns the item with the same identity as `p`, or NULL. */
 struct problem *problem_list_find(const struct problem_list *list, const struct problem *p);
 
-/* Adds the report of the node named `reporter` to the cluster's list, which is kept in the order of identity. A problem
- * that several nodes report gets the earliest start time, and the texts of the affected node or else of the first report.
- * Nodes that merge the same reports in the same order therefore get the same list. 0 or -ENOMEM. */
+/* Adds the report of the node named `reporter` to the cluster's list, which is kept sorted by identity. A
+ * problem that several nodes report gets the earliest start time. Its texts come from the affected node, or
+ * else from the first report. Nodes that merge the same reports in the same order therefore get the same
+ * list. Returns 0 or -ENOMEM. */
 int problem_list_merge(struct problem_list *cluster, const struct problem_list *report, const char *reporter);
-/* Sorts for display, after the last merge: confirmed problems first, then by severity, then the oldest first. */
+/* Sorts the list for display: confirmed problems first, then by severity, then the oldest first. Must not be
+ * called before the last merge. */
 void problem_list_rank(struct problem_list *list);
 
-/* Encodes a report as docs/protocol.md describes. The caller frees *ret_bytes. 0 or -ENOMEM. */
+/* Encodes a report as docs/protocol.md describes. The caller frees *ret_bytes. Returns 0 or -ENOMEM. */
 int problem_list_encode(const struct problem_list *list, uint8_t **ret_bytes, size_t *ret_n);
-/* Replaces the content of `list`. 0, or -EBADMSG or -ENOMEM with the list left empty. */
+/* Replaces the contents of `list` with the decoded report. Returns 0, or -EBADMSG or -ENOMEM with the list
+ * left empty. */
 int problem_list_decode(struct problem_list *list, const uint8_t *bytes, size_t n);

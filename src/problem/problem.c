@@ -1,4 +1,4 @@
-/* Names and order of problems. */
+/* Compares problems, and formats their severities, subjects and remedies. */
 #include "problem/problem.h"
 
 #include "base/text.h"
@@ -45,7 +45,7 @@ void problem_set_remedy(struct problem *p, const char *format, ...)
         text_clean(p->remedy);
 }
 
-/* Whether the object is "TYPE NAME". */
+/* Returns whether the object is "TYPE NAME". */
 static bool object_is(const struct problem *p, const char *type, const char *name)
 {
         size_t n = strlen(type);

@@ -1,8 +1,10 @@
-/* problem.h - conditions that need an administrator's attention, and how a module reports them.
+/* Problems are conditions that need an operator's attention. This header defines how a module reports
+ * them.
  *
- * About once a second, haven-core asks every source for the conditions that hold at that moment. A source calls
- * problem_raise() for each one. A condition that is no longer raised has ended, so no source ever clears a problem.
- * The module is pure: time comes from the caller. docs/problems.md describes every code. */
+ * About once a second, haven-core asks every source for the conditions that hold at that moment. A source
+ * calls problem_raise() for each one. A condition that is no longer raised has ended, so no source ever
+ * clears a problem. The module has no side effects, and gets the time from its caller. docs/problems.md
+ * describes every code. */
 #pragma once
 
 #include "base/instant.h"
@@ -15,17 +17,20 @@
 #define PROBLEM_OBJECT_SIZE 128
 #define PROBLEM_TEXT_SIZE   256
 
-/* The values are sent to other nodes. */
+/* These values are sent to other nodes, so they must not change. */
 enum problem_severity { SEVERITY_WARNING, SEVERITY_REDUNDANCY_LOST, SEVERITY_SERVICE_DOWN };
 
-/* A kind of problem. Define it as a constant in the file that raises it. A released code keeps its meaning. */
+/* A type of problem. Define it as a constant in the file that raises it. A code that has been released must
+ * keep its meaning. */
 struct problem_type {
         const char *code;
         enum problem_severity severity;
         int delay_s; /* the problem is unconfirmed until the condition has lasted this long */
-        /* The node cannot be expected to start the group, or any group if the problem names none. */
+        /* The node would probably fail to start the problem's group, or any group if the problem names
+         * none. */
         bool disqualifies;
-        bool unknown; /* the condition is a lack of information, and the cluster must not count as healthy meanwhile */
+        /* The condition is a lack of information. The cluster does not count as healthy while it lasts. */
+        bool unknown;
         const char *remedy;
 };
 
@@ -38,12 +43,13 @@ struct problem {
         enum problem_severity severity;
         bool confirmed;
         bool disqualifies;
-        int64_t since_us; /* when the condition was first observed, UTC */
+        int64_t since_us; /* when the condition was first observed, UTC in microseconds */
         char cause[PROBLEM_TEXT_SIZE];
         char remedy[PROBLEM_TEXT_SIZE];
 };
 
-/* Receives problems and names their subject. To report on another subject, copy the struct and change the copy. */
+/* Receives problems and names their subject. To report on another subject, copy the struct and change the
+ * copy. */
 struct problem_sink {
         struct problem_table *table;
         const char *group;
@@ -51,12 +57,12 @@ struct problem_sink {
         const char *node;
         instant now;
         int64_t wall_us;
-        uint32_t recheck; /* changes when all readiness checks are to be repeated at once */
+        uint32_t recheck; /* changes when all readiness checks must be repeated immediately */
 };
 
-/* Reports a condition that holds now; `format` gives the cause. If a problem is raised twice in one pass, the first cause
- * is kept. The result is never NULL and is valid until the next call. The caller may change its severity, `confirmed`
- * and `disqualifies`. */
+/* Reports a condition that currently holds; `format` gives the cause. If a problem is raised twice in one
+ * pass, the first cause is kept. The result is never NULL, and is valid until the next call. The caller may
+ * change its `severity`, `confirmed` and `disqualifies`. */
 struct problem *problem_raise(const struct problem_sink *to, const struct problem_type *type,
                               const char *format, ...) __attribute__((format(printf, 3, 4)));
 /* Replaces the remedy of the problem's type with a more specific one. */
@@ -64,11 +70,12 @@ void problem_set_remedy(struct problem *p, const char *format, ...) __attribute_
 
 /* Orders problems by identity; 0 means that both are the same problem. */
 int problem_compare(const struct problem *a, const struct problem *b);
-/* The object with its group and node, as far as the object does not name them: "service nginx of group web on beta". Returns
- * `text`. */
+/* Buffer size for problem_place(). */
 #define PROBLEM_PLACE_SIZE (PROBLEM_OBJECT_SIZE + 2 * PROBLEM_NAME_SIZE + 16)
+/* Describes the object together with its group and node, unless the object already names them, for example
+ * "service nginx of group web on beta". Returns `text`. */
 const char *problem_place(const struct problem *p, char text[static PROBLEM_PLACE_SIZE]);
-/* "warning", "redundancy-lost" or "service-down". */
+/* Returns "warning", "redundancy-lost" or "service-down". */
 const char *problem_severity_name(enum problem_severity severity);
-/* A name that this release does not know counts as the highest severity. */
+/* Parses the name of a severity. A name that this release does not know counts as the highest severity. */
 enum problem_severity problem_severity_of(const char *name);

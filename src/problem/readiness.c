@@ -1,4 +1,4 @@
-/* When a readiness check runs, and when its result counts. */
+/* Decides when a readiness check runs, and when its result is reported as a problem. */
 #include "problem/readiness.h"
 
 #include "base/text.h"
@@ -8,8 +8,8 @@
 #define FAILURES_TO_CONFIRM 2
 #define CONFIRM_AFTER       span_s(2)
 #define DEFAULT_RETRY       span_s(5)
-#define OVERDUE_AFTER       span_s(10) /* a probe that runs longer no longer supports the previous result */
-#define UNKNOWN_AFTER       span_s(30) /* and after this long, its lack of a result is a problem */
+#define OVERDUE_AFTER       span_s(10) /* If a result is this late, the previous one no longer counts. */
+#define UNKNOWN_AFTER       span_s(30) /* If a result is this late, its absence is a confirmed problem. */
 
 static const struct problem_type readiness_unknown = {
         .code = "readiness-unknown",
@@ -77,7 +77,7 @@ void readiness_reset(struct readiness *c)
 
 struct problem *readiness_report(const struct readiness *c, const struct problem_sink *to)
 {
-        /* An owner that skips a probe which is due lets the result age, like a probe that hangs. */
+        /* If the caller skips a probe that is due, the result ages as if the probe were hanging. */
         instant expected = c->running      ? instant_add(c->started, c->usual)
                            : c->has_result ? instant_add(c->answered, pause_of(c))
                                            : to->now;

@@ -1,4 +1,4 @@
-/* The conditions that this node observes, from one pass to the next. */
+/* Tracks the conditions that this node observes from one pass to the next, and implements problem_raise(). */
 #include "problem/table.h"
 
 #include "base/text.h"
@@ -11,16 +11,17 @@ struct entry {
         struct problem problem;
         const struct problem_type *type;
         instant since;
-        bool raised; /* in this pass */
+        bool raised; /* raised in the current pass */
 };
 
 struct problem_table {
         size_t count;
         struct entry *entry[PROBLEM_REPORT_MAX];
-        /* Conditions of this pass that did not fit. The last entry is reserved for the problem that counts them. */
+        /* Conditions of this pass that did not fit. The last entry is reserved for the problem that counts
+         * them. */
         size_t omitted;
         enum problem_severity omitted_severity;
-        struct problem discarded; /* what problem_raise() returns for a condition that it does not store */
+        struct problem discarded; /* returned by problem_raise() for a condition that is not stored */
 };
 
 static const struct problem_type problems_omitted = {
@@ -48,7 +49,8 @@ static void omit(struct problem_table *t, enum problem_severity severity)
                 t->omitted_severity = severity;
 }
 
-/* An entry for a new condition, or NULL. In a full table, the condition displaces a less severe one. */
+/* Returns an entry for a new condition, or NULL. If the table is full, the condition displaces a less severe
+ * one. */
 static struct entry *new_entry(struct problem_table *t, const struct problem_type *type)
 {
         if (t->count < PROBLEM_REPORT_MAX - (type != &problems_omitted)) {
