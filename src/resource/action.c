@@ -1,3 +1,5 @@
+/* Runs a command for a resource, captures its output and enforces its time limit, without blocking
+ * haven-core's event loop. */
 #include "resource/action.h"
 
 #include "base/redact.h"
@@ -16,8 +18,8 @@
 #include <unistd.h>
 
 #define OUTPUT_SIZE 8192
-#define OUTPUT_HEAD 4096 /* kept whatever follows: a status is judged by it */
-#define SHOWN       1024 /* of its end, in texts */
+#define OUTPUT_HEAD 4096 /* The start of the output is always kept, because status checks parse it. */
+#define SHOWN       1024 /* How many bytes from the end of the output appear in messages. */
 
 enum ending { RUNNING, TERMINATED, KILLED };
 
@@ -37,12 +39,13 @@ struct action {
         char output[OUTPUT_SIZE + 1];
 };
 
-/* False at the end of the output. */
+/* Reads the available output. Returns false at end of file or on an error. */
 static bool read_output(struct action *a)
 {
         const size_t half = (OUTPUT_SIZE - OUTPUT_HEAD) / 2;
 
-        /* a bound, so that a command that prints without end does not hold the loop */
+        /* Limit the number of reads, so that a command that prints continuously cannot block the event
+         * loop. */
         for (int i = 0; i < 16; i++) {
                 if (a->used == OUTPUT_SIZE) {
                         memmove(a->output + OUTPUT_HEAD, a->output + OUTPUT_SIZE - half, half);
@@ -75,7 +78,7 @@ static void shown_output(const struct action *a, char text[static SHOWN + 1])
         size_t n = 0;
 
         while (from != a->output && ((unsigned char)*from & 0xC0) == 0x80)
-                from++; /* the rest of a character that is cut off */
+                from++; /* Skip the rest of a truncated UTF-8 character. */
 
         for (; *from; from++) {
                 bool blank = isspace((unsigned char)*from) || iscntrl((unsigned char)*from);
@@ -122,11 +125,11 @@ static void on_ended(void *user, int events)
         finish(a, error ? -1 : status);
 }
 
-/* To the whole session: a shell's children as well as the shell. */
+/* Signals the command's process group, to reach the children of a shell as well. */
 static void signal_all(const struct action *a, int signal_number)
 {
         if (kill(-a->pid, signal_number) == -1)
-                kill(a->pid, signal_number); /* not yet the leader of its session */
+                kill(a->pid, signal_number); /* The child has not called setsid() yet. */
 }
 
 static void go_on_ending(struct action *a)
@@ -140,7 +143,7 @@ static void go_on_ending(struct action *a)
                 a->ending = KILLED;
                 signal_all(a, SIGKILL);
                 break;
-        case KILLED: /* stuck in the kernel */ finish(a, -1); return;
+        case KILLED: /* Stuck in the kernel. */ finish(a, -1); return;
         }
         loop_timer_set(a->timer, ACTION_GRACE);
 }

@@ -1,6 +1,8 @@
-/* action.h - runs one command to its end: with a time limit, TERM then KILL, and a bounded capture of what it
- * prints. The command has PATH and LC_ALL=C from its environment and is a session of its own; what it leaves
- * running in the background is not touched by the action's end. */
+/* Runs one command of a resource to completion in haven-core's event loop, and captures a limited amount of
+ * its output. When the time limit expires, the command gets SIGTERM and then SIGKILL.
+ *
+ * The command runs in its own session, and gets PATH and LC_ALL=C through the environment that the caller
+ * supplies. Background processes that the command leaves behind keep running when it exits. */
 #pragma once
 
 #include "base/instant.h"
@@ -8,39 +10,42 @@
 #include <stdbool.h>
 #include <uv.h>
 
-#define ACTION_TEXT 1280 /* the last 1 KiB of the output and how it ended */
+#define ACTION_TEXT 1280 /* Enough for the last 1 KiB of output and the exit status. */
 
 struct action;
 
 struct action_want {
-        char *const *argv; /* argv[0] is the path */
+        char *const *argv; /* argv[0] is the path of the program. */
         char *const *env;
-        const char *cgroup; /* directory, "" for none */
-        span timeout;       /* zero: none */
+        const char *cgroup; /* The directory of the command's cgroup, or "" for none. */
+        span timeout;       /* Zero for no time limit. */
 };
 
 struct action_result {
-        int status;         /* as waitpid() gives it; -1: it did not end even after KILL */
-        bool timed_out;     /* ended by us because the time was up */
-        bool cut_short;     /* ended by us because action_end() was called */
-        const char *output; /* both streams: the first 4 KiB and the last; valid during the call */
-        const char *text;   /* one line for people: how it ended and the end of what it said */
+        int status;     /* The wait status, or -1 if the command did not exit even after SIGKILL. */
+        bool timed_out; /* The command was terminated because its time limit expired. */
+        bool cut_short; /* The command was terminated by action_end() or action_kill(). */
+        /* Standard output and error: the first 4 KiB, and up to 4 KiB from the end. Valid only during the
+         * callback. */
+        const char *output;
+        const char *text; /* A one-line message with the exit status and the end of the output. */
 };
 
 bool action_succeeded(const struct action_result *result);
 
-/* The action has freed itself after the call. */
+/* Called when the command has finished. The action is freed automatically when the callback returns. */
 typedef void action_done_fn(void *user, const struct action_result *result);
 
-/* Copies nothing that must outlive the call. 0 or a negative errno; never calls back before it has returned.
- */
+/* Starts the command. `want` needs to be valid only during the call. Returns 0 or a negative errno. `on_done`
+ * is never called before this function has returned. */
 int action_run(uv_loop_t *loop, const struct action_want *want, action_done_fn *on_done, void *user,
                struct action **ret_action);
-/* TERM now, KILL after ACTION_GRACE; `on_done` is called when it has ended. */
+/* Sends SIGTERM immediately and SIGKILL after ACTION_GRACE. `on_done` is called when the command has
+ * exited. */
 void action_end(struct action *a);
-/* KILL now; `on_done` is called when it has ended. */
+/* Sends SIGKILL immediately. `on_done` is called when the command has exited. */
 void action_kill(struct action *a);
-/* Forgets it: it goes on by itself, and `on_done` is not called. */
+/* Frees the action, which may be NULL. The command keeps running, and `on_done` is not called. */
 void action_free(struct action *a);
 
 #define ACTION_GRACE span_s(2)

@@ -1,4 +1,5 @@
-/* address.c - the kind `address`: a floating address, done by src/takeover. */
+/* The resource type `address`, a virtual IP. This file connects the resource interface (kind.h) to
+ * src/takeover, which does the actual work in haven-core. */
 #include "resource/kind.h"
 
 #include "base/text.h"
@@ -49,7 +50,7 @@ static void on_address(void *user, struct address *a, enum address_event event, 
                 text = "";
         switch (event) {
         case ADDRESS_EV_TAKEN:
-                /* started already: its interface was gone, and is back */
+                /* If the resource is already started, its interface had disappeared and has come back. */
                 resource_say(r, r->state == RESOURCE_STARTED ? RESOURCE_EV_NOTE : RESOURCE_EV_STARTED, "%s",
                              text);
                 break;
@@ -60,7 +61,8 @@ static void on_address(void *user, struct address *a, enum address_event event, 
                              "%s", text);
                 break;
         case ADDRESS_EV_RELEASED:
-                /* while stopping, address_stop() says so itself; else the core dropped it at lease end */
+                /* During a stop, stop() reports the result itself. For a started resource, haven-core has
+                 * removed the address because the lease expired. */
                 if (r->state == RESOURCE_STARTED)
                         resource_say(r, RESOURCE_EV_GONE, "%s", text);
                 break;
@@ -147,7 +149,7 @@ static void look(struct resource *r)
                 resource_say(r, RESOURCE_EV_ABSENT, "is not assigned to any interface");
                 return;
         }
-        if (r->on_standby) { /* it must not be adopted, only removed */
+        if (r->on_standby) { /* The address must be removed, not adopted. */
                 resource_say(
                         r, RESOURCE_EV_NOTE,
                         "was found on an interface of this node, although its group is not running here; "
@@ -159,7 +161,8 @@ static void look(struct resource *r)
         resource_say(r, RESOURCE_EV_PRESENT, "%s", "");
 }
 
-/* An interface may come in minutes: it is waited for, and nothing has failed. */
+/* Ignores the start timeout while the address waits for its interface. An interface can take minutes to
+ * appear, and that is not a failure. */
 static bool expired(struct resource *r)
 {
         return r->state == RESOURCE_STARTING && address_state(of(r)->address) == ADDRESS_WAITING;
@@ -202,7 +205,8 @@ static const char *shown(const struct resource *r)
         return waits && r->state != RESOURCE_STOPPED ? "waiting" : NULL;
 }
 
-/* One problem stands for all addresses of the same network, in all groups. */
+/* Raises the problem for the address's network, so that one problem covers all addresses of that network in
+ * all groups. */
 static void raise_for_network(const struct resource *r, const struct problem_sink *to,
                               const struct problem_type *type, const char *cause)
 {
@@ -216,14 +220,15 @@ static void raise_for_network(const struct resource *r, const struct problem_sin
         problem_raise(&about, type, "%s", cause);
 }
 
-/* Interfaces and gateways are shared by many addresses; core/problems_addresses.c reports them. */
+/* Raises the problems of this address. Problems of interfaces and gateways affect many addresses, so
+ * core/problems_addresses.c reports those. */
 static void readiness(struct resource *r, const struct problem_sink *to)
 {
         struct problem_sink cluster = *to;
         struct address_findings found;
 
         address_findings(of(r)->address, &found);
-        cluster.node = ""; /* all nodes see the same conflict */
+        cluster.node = ""; /* All nodes see the same conflict. */
         if (found.conflict[0])
                 problem_raise(&cluster, &address_conflict, "%s", found.conflict);
         if (found.unverified[0])

@@ -1,3 +1,5 @@
+/* Sends asynchronous sd-bus requests to systemd from haven-core's event loop, and reconnects after
+ * failures. */
 #include "resource/bus.h"
 
 #include "base/instant.h"
@@ -25,7 +27,7 @@
 #define UNIT_PROPERTIES "org.freedesktop.systemd1.Unit"
 #define PROPERTIES      "org.freedesktop.DBus.Properties"
 #define PRIVATE_SOCKET  "unix:path=/run/systemd/private"
-#define BOOTED          "/run/systemd/system" /* there where systemd runs: sd_booted(3) */
+#define BOOTED          "/run/systemd/system" /* Exists if systemd is running; see sd_booted(3). */
 #define BACK                                                                                                 \
         "type='signal',sender='org.freedesktop.DBus',interface='org.freedesktop.DBus',"                      \
         "member='NameOwnerChanged',arg0='" MANAGER "'"
@@ -34,20 +36,20 @@
 #define SERVICE   ".service"
 #define FLOCK     "/usr/bin/flock"
 #define KEEP_MOST                                                                                            \
-        UINT64_MAX /* no timeout: havend limits its own shutdown, and the lock ends with haven-core */
+        UINT64_MAX /* No timeout: havend limits its own shutdown, and haven-core's exit frees the lock. */
 #define KEEPER_NAME 300
 
 struct bus {
         uv_loop_t *loop;
         struct bus_library lib;
-        sd_bus *bus; /* NULL: not connected */
+        sd_bus *bus; /* NULL while disconnected. */
         sd_bus_slot *jobs, *back;
         struct loop_watch *watch;
-        struct loop_timer *timer; /* sd-bus's own deadlines; without a connection, the next try */
-        bool met;                 /* there was a connection once */
+        struct loop_timer *timer; /* For sd-bus's timeouts, or the next connection attempt. */
+        bool met;                 /* A connection has been established at least once. */
         bool processing;
         struct bus_unit *units;
-        struct bus_unit *next; /* to be told, while all are: it may be freed before its turn */
+        struct bus_unit *next; /* The next unit to notify; updated if a callback frees it. */
         char trouble[160];
 };
 
@@ -58,13 +60,13 @@ struct bus_unit {
         void *user;
         sd_bus_slot *changes;
         sd_bus_slot *look;
-        bool look_again; /* wanted while one was under way */
+        bool look_again; /* Another query was requested while one was in progress. */
         sd_bus_slot *load_query;
         sd_bus_slot *call;
-        enum bus_order order; /* what `call` is about */
-        char *id;             /* its first name, and its object: as systemd last said; NULL before that */
+        enum bus_order order; /* The command that `call` is waiting for. */
+        char *id;             /* The primary name and object path from systemd; NULL until known. */
         char *path;
-        char name[]; /* as the configuration has it */
+        char name[]; /* The name in the configuration. */
 };
 
 static int load(struct bus_library *lib)
@@ -86,7 +88,7 @@ static int load(struct bus_library *lib)
         return 0;
 }
 
-/* ---- the connection ---- */
+/* ---- Connection ---- */
 
 static int open_address(struct bus *b, const char *address, bool brokered)
 {
@@ -108,7 +110,7 @@ static int open_address(struct bus *b, const char *address, bool brokered)
         return 0;
 }
 
-/* Whether there can be a systemd to speak to. */
+/* Returns true if systemd is running or a bus address is configured. */
 static bool booted(void)
 {
         return secure_getenv("HAVEN_SYSTEMD_BUS") || access(BOOTED, F_OK) == 0;
@@ -145,7 +147,7 @@ static void drop(struct bus *b, int error)
         loop_timer_set(b->timer, RECONNECT);
 }
 
-/* Tells the loop what the connection waits for. */
+/* Updates the poll events and the timer to what sd-bus is waiting for. */
 static void arm(struct bus *b)
 {
         uint64_t until = UINT64_MAX;
@@ -158,7 +160,7 @@ static void arm(struct bus *b)
                 loop_timer_clear(b->timer);
                 return;
         }
-        clock_gettime(CLOCK_MONOTONIC, &now); /* the clock of sd_bus_get_timeout(3) */
+        clock_gettime(CLOCK_MONOTONIC, &now); /* The clock of sd_bus_get_timeout(3). */
         loop_timer_set(b->timer,
                        span_us((int64_t)until - ((int64_t)now.tv_sec * 1000000 + now.tv_nsec / 1000)));
 }
@@ -211,7 +213,8 @@ static int on_properties(sd_bus_message *m, void *user, sd_bus_error *ret_error)
         return 0;
 }
 
-/* Its object is known once it was looked at; without one, the match would be for every unit's signals. */
+/* Subscribes to the unit's property changes. The object path must be known from an earlier query, because a
+ * match without a path would receive the signals of all units. */
 static int listen_to_unit(struct bus_unit *u)
 {
         struct bus *b = u->b;
@@ -222,7 +225,7 @@ static int listen_to_unit(struct bus_unit *u)
                                                 "PropertiesChanged", on_properties, NULL, u);
 }
 
-/* systemd sends signals only while somebody has asked for them. */
+/* systemd sends signals only while at least one client has subscribed. */
 static int subscribe(struct bus *b)
 {
         return b->lib.sd_bus_call_method_async(b->bus, NULL, MANAGER, MANAGER_PATH, MANAGER_METHODS,
@@ -231,14 +234,15 @@ static int subscribe(struct bus *b)
 
 static void tell_again(struct bus *b)
 {
-        /* asking anew sends, and a send that fails is found by the next process() */
+        /* The callbacks send requests. If sending fails, the next process() detects it. */
         for (struct bus_unit *u = b->units; u; u = b->next) {
                 b->next = u->next;
                 u->events->on_again(u->user);
         }
 }
 
-/* The bus stays while systemd goes: it leaves when it executes itself anew. */
+/* Handles systemd's return to the bus. systemd leaves the bus when it reexecutes itself, while the connection
+ * to the broker stays up. */
 static int on_owner(sd_bus_message *m, void *user, sd_bus_error *ret_error)
 {
         struct bus *b = user;
@@ -328,7 +332,7 @@ void bus_free(struct bus *b)
         if (b->bus)
                 drop(b, -ESHUTDOWN);
         loop_timer_free(b->timer);
-        free(b); /* the library stays: what it pulled in does not like to be unloaded */
+        free(b); /* libsystemd stays loaded, because its dependencies cannot be unloaded safely. */
 }
 
 const char *bus_trouble(const struct bus *b)
@@ -336,7 +340,7 @@ const char *bus_trouble(const struct bus *b)
         return b->trouble;
 }
 
-/* ---- units ---- */
+/* ---- Units ---- */
 
 struct bus_unit *bus_unit_new(struct bus *b, const char *unit, const struct bus_unit_events *events,
                               void *user)
@@ -376,7 +380,7 @@ void bus_unit_free(struct bus_unit *u)
         free(u);
 }
 
-/* ---- what systemd answers ---- */
+/* ---- Replies from systemd ---- */
 
 static bool is_one_of(const char *name, const char *const *names)
 {
@@ -394,7 +398,7 @@ static enum bus_error kind_of(const char *name)
                 "org.freedesktop.DBus.Error.NameHasNoOwner",
                 "org.freedesktop.DBus.Error.Timeout",
                 "org.freedesktop.DBus.Error.TimedOut",
-                "org.freedesktop.systemd1.ShuttingDown", /* D-Bus is: it comes again */
+                "org.freedesktop.systemd1.ShuttingDown", /* D-Bus is stopping, and will come back. */
                 NULL};
         static const char *const never[] = {"org.freedesktop.systemd1.NoSuchUnit",
                                             "org.freedesktop.systemd1.LoadFailed",
@@ -406,13 +410,14 @@ static enum bus_error kind_of(const char *name)
                                             "org.freedesktop.DBus.Error.AccessDenied",
                                             NULL};
 
-        /* the broker answers for a systemd that is away, and may try to start one in vain */
+        /* If systemd is absent, the broker replies instead, and might fail to activate it. */
         if (is_one_of(name, away) || !strncmp(name, SPAWN, strlen(SPAWN)))
                 return booted() ? BUS_AWAY : BUS_NEVER;
         return is_one_of(name, never) ? BUS_NEVER : BUS_REFUSED;
 }
 
-/* Whether `m` is an error; it is known as trouble as long as systemd does not answer. */
+/* Returns true if `m` is an error reply, and classifies the error. Sets `trouble` if systemd did not respond,
+ * and clears it otherwise. */
 static bool read_error(struct bus *b, sd_bus_message *m, enum bus_error *ret_kind, const char **ret_text)
 {
         const sd_bus_error *error = b->lib.sd_bus_message_get_error(m);
@@ -427,7 +432,8 @@ static bool read_error(struct bus *b, sd_bus_message *m, enum bus_error *ret_kin
         return true;
 }
 
-/* Takes over how systemd calls the unit. 1: its signals come from another object than we have listened to. */
+/* Stores the unit's primary name and object path. Returns 1 if the path has changed, so that the signal match
+ * must be renewed, 0 if it has not, or -ENOMEM. */
 static int take_names(struct bus_unit *u, const char *id, const char *path)
 {
         if (u->path && !strcmp(u->path, path))
@@ -464,7 +470,7 @@ static int on_looked(sd_bus_message *m, void *user, sd_bus_error *ret_error)
         (void)ret_error;
         u->look = u->b->lib.sd_bus_slot_unref(u->look);
         if (read_error(u->b, m, &error, &text)) {
-                /* a denied query says nothing about the unit */
+                /* A denied query says nothing about the unit. */
                 bool denied = error == BUS_NEVER && is_access_denied(u->b, m);
                 u->events->on_look_failed(u->user, denied ? BUS_REFUSED : error, text);
                 return 0;
@@ -485,7 +491,7 @@ static int on_looked(sd_bus_message *m, void *user, sd_bus_error *ret_error)
         r = take_names(u, id, path);
         if (r > 0)
                 r = listen_to_unit(u);
-        /* what changed before we listened is in the next answer, what changes later is heard */
+        /* After installing a new match, query again to catch changes made before the match existed. */
         if (r > 0 || u->look_again)
                 bus_look(u);
         u->events->on_state(u->user, &state);
@@ -514,7 +520,7 @@ static int on_load_state(sd_bus_message *m, void *user, sd_bus_error *ret_error)
         struct bus_unit *u = user;
         struct bus *b = u->b;
         const sd_bus_error *error = b->lib.sd_bus_message_get_error(m);
-        const char *load = "bad-name"; /* systemd leaves an invalid name out of its reply */
+        const char *load = "bad-name"; /* systemd omits an invalid name from its reply. */
         const char *path = NULL;
 
         (void)ret_error;
@@ -550,7 +556,7 @@ static int on_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error)
         return 0;
 }
 
-/* ---- what it is asked ---- */
+/* ---- Requests to systemd ---- */
 
 static int sent(struct bus *b, int r)
 {
@@ -571,7 +577,7 @@ int bus_look(struct bus_unit *u)
 
         if (r < 0)
                 return r;
-        /* one at a time: who is told of changes faster than he gets answers would never get one */
+        /* Do not replace a pending query: if changes arrived faster than replies, no query would finish. */
         u->look_again = u->look != NULL;
         if (u->look)
                 return 0;
@@ -588,7 +594,7 @@ int bus_query_load(struct bus_unit *u)
                 int r = connect_bus(b);
                 if (r < 0)
                         return r;
-                tell_again(b); /* instead of the reconnection timer, which connecting has cleared */
+                tell_again(b); /* Connecting has cleared the reconnection timer, which would do this. */
         }
         u->load_query = b->lib.sd_bus_slot_unref(u->load_query);
         return sent(b, b->lib.sd_bus_call_method_async(b->bus, &u->load_query, MANAGER, MANAGER_PATH,
@@ -629,7 +635,8 @@ static int on_kept(sd_bus_message *m, void *user, sd_bus_error *ret_error)
         return 0;
 }
 
-/* What stands in its name for the shutdown; never an instance of anything. */
+/* Builds the name of the companion unit for bus_keep(). '@' is replaced so that the name never denotes a
+ * template instance. */
 static void keeper_name(const struct bus_unit *u, char name[static KEEPER_NAME])
 {
         size_t length = strlen(u->name), suffix = strlen(SERVICE);
@@ -655,7 +662,7 @@ void bus_keep(struct bus_unit *u, const char *lock)
                 b->bus, NULL, MANAGER, MANAGER_PATH, MANAGER_METHODS, "StartTransientUnit", on_kept, b,
                 properties, name, "fail", 10,
                 "Description", "s", about,
-                "DefaultDependencies", "b", 0, /* it must start nothing else: they would want sysinit.target */
+                "DefaultDependencies", "b", 0, /* The default dependencies would pull in sysinit.target. */
                 "Conflicts", "as", 1, "shutdown.target",
                 "Before", "as", 1, "shutdown.target",
                 "After", "as", 1, u->name,

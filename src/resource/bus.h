@@ -1,14 +1,16 @@
-/* bus.h - the connection to systemd's manager over D-Bus, for the kind `service`.
+/* haven-core's D-Bus connection to the systemd manager, for the resource type `service`.
  *
- * libsystemd is loaded with the first service and not before: a node without services does not carry it. One
- * connection serves all services of an engine. When it breaks it is made again, and every unit is told so
- * that it asks anew; likewise when systemd itself was away and is back.
+ * libsystemd is loaded only when the first service needs it. One connection serves all services of an engine.
+ * If the connection breaks, it is reestablished, and every unit gets `on_again` so that it can repeat its
+ * request. The same happens when systemd itself has left the bus and returned.
  *
- * A unit has many names, and systemd speaks of it by the first of them only. So nobody here compares the name
- * that it was asked for by: how it is called, and at which path its signals come, is told with its state.
+ * A unit can have several names, but systemd's signals use only the primary name. This module therefore never
+ * compares signals with the configured name. It takes the primary name and the object path from systemd's
+ * reply to a state query.
  *
- * Interface: org.freedesktop.systemd1(5). HAVEN_SYSTEMD_BUS in the environment names another address than the
- * system bus. Without a system bus, systemd's own socket is tried, which has no broker. */
+ * The interface is described in org.freedesktop.systemd1(5). The environment variable HAVEN_SYSTEMD_BUS
+ * selects another address instead of the system bus. If there is no system bus, systemd's private socket is
+ * tried, which needs no broker. */
 #pragma once
 
 #include <stdbool.h>
@@ -21,64 +23,71 @@ struct unit_command;
 enum bus_order {
         BUS_START,
         BUS_STOP,
-        BUS_KILL, /* SIGKILL to all its processes */
+        BUS_KILL, /* Send SIGKILL to all processes of the unit. */
 };
 
-/* How a unit is at one instant. */
+/* A snapshot of the state of a unit. */
 struct bus_unit_state {
         const char *active; /* ActiveState: active, inactive, activating, ... */
         const char *sub;    /* SubState: running, auto-restart, ... */
-        const char *job;    /* what is queued for it: start, stop, restart, ...; "" for nothing */
+        const char *job;    /* The type of the queued job (start, stop, restart, ...), or "". */
 };
 
 enum bus_error {
-        BUS_AWAY,    /* nobody knows whether systemd got it: ask anew */
-        BUS_NEVER,   /* there is no such unit, it is masked, ...: asking anew changes nothing */
-        BUS_REFUSED, /* anything else that systemd has against it */
+        BUS_AWAY,    /* It is unknown whether systemd received the request; repeat it. */
+        BUS_NEVER,   /* A retry cannot help, for example because the unit is missing or masked. */
+        BUS_REFUSED, /* Any other refusal by systemd. */
 };
 
 struct bus_unit_events {
         void (*on_state)(void *user, const struct bus_unit_state *state);
-        /* The order is taken; `job` is the path of what systemd has queued for it, "" for BUS_KILL. */
+        /* systemd has accepted the command. `job` is the object path of the queued job, or "" for
+         * BUS_KILL. */
         void (*on_taken)(void *user, enum bus_order order, const char *job);
-        /* Some property of it changed: look. */
+        /* A property of the unit has changed. Call bus_look() to get the new state. */
         void (*on_changed)(void *user);
-        /* A job has ended: done, failed, canceled, timeout, dependency, skipped, ...; `own`: it was one for
-         * this unit, whoever ordered it. */
+        /* A job has finished. `result` is "done", "failed", "canceled", "timeout", "dependency", "skipped" or
+         * similar. `own` is true if the job was for this unit, regardless of who requested it. */
         void (*on_job)(void *user, const char *job, bool own, const char *result);
-        /* The connection was lost, or systemd was, and is there again: what was asked before may have no
-         * answer, and signals may be missing. */
+        /* The connection to systemd is back after an interruption. Earlier requests might never be answered,
+         * and signals might have been missed. */
         void (*on_again)(void *user);
-        /* The answer to bus_query_load(): the unit's LoadState, and its command, which is empty unless it is loaded. */
+        /* The reply to bus_query_load(): the unit's LoadState, and its command, which is empty unless the
+         * unit is loaded. */
         void (*on_load_state)(void *user, const char *load_state, const struct unit_command *command);
         void (*on_load_failed)(void *user, const char *error);
-        /* `text` is what systemd says. */
+        /* A query or command has failed. `text` is the error message, usually from systemd. */
         void (*on_look_failed)(void *user, enum bus_error error, const char *text);
         void (*on_order_failed)(void *user, enum bus_order order, enum bus_error error, const char *text);
 };
 
-/* NULL: no memory. Connects with the first unit. */
+/* Returns NULL if memory runs out. The connection is opened by the first request for a unit. */
 struct bus *bus_new(uv_loop_t *loop);
-/* After its units. */
+/* All units of the bus must have been freed before this call. */
 void bus_free(struct bus *b);
 
-/* `events` must outlive it. NULL: no memory. */
+/* Registers a unit. `events` must remain valid until the unit is freed. Returns NULL if memory runs out. */
 struct bus_unit *bus_unit_new(struct bus *b, const char *unit, const struct bus_unit_events *events,
                               void *user);
 void bus_unit_free(struct bus_unit *u);
 
-/* Both return 0, or a negative errno: there is no connection at present (bus_trouble() says why), and
- * on_again will come when there is; -EAGAIN: there was one before; -ENXIO: systemd does not run on this
- * machine. They never call back before they return. An answer to an earlier order does not come any more; a
- * look under way is followed by another. */
+/* bus_look() queries the state of the unit, and bus_order() sends a command. Neither invokes a callback
+ * before it returns. A new command discards the reply to an earlier one. If a query is already in progress,
+ * bus_look() schedules another one after it.
+ *
+ * Both return 0, or a negative errno if there is currently no connection. bus_trouble() then gives the
+ * reason, and `on_again` is called once the connection is up. -EAGAIN means that an earlier connection was
+ * lost, and -ENXIO that systemd is not running on this machine. */
 int bus_look(struct bus_unit *u);
 int bus_order(struct bus_unit *u, enum bus_order order);
-/* Asks whether systemd can load the unit and what it runs, independently of bus_look(), and returns like that function. The
- * answer to an earlier query is discarded. If the connection breaks, no answer comes. */
+/* Asks whether systemd can load the unit, and which command the unit runs. The query is independent of
+ * bus_look(), and has the same return values. The reply to an earlier query is discarded. If the connection
+ * breaks, no reply arrives. */
 int bus_query_load(struct bus_unit *u);
-/* At a shutdown systemd stops all units at once. This one it leaves running while anybody has locked the file
- * `lock` (flock(2)): by a unit without a process that comes after it, and whose end waits for that lock. It
- * may stay when the unit is no longer ours: nobody has the lock then. */
+/* Keeps the unit running during a system shutdown for as long as any process holds an flock(2) on the file
+ * `lock`. systemd would otherwise stop all units at once. The function creates a companion unit without a
+ * process, which is ordered after this unit and whose stop command waits for the lock. The companion unit is
+ * harmless once haven no longer manages the unit, because no process holds the lock then. */
 void bus_keep(struct bus_unit *u, const char *lock);
-/* Why nothing is heard of systemd at present; "" while it answers. */
+/* Returns the reason why systemd is currently unreachable, or "" while it responds. */
 const char *bus_trouble(const struct bus *b);

@@ -1,4 +1,5 @@
-/* bus_library.h - the functions of libsystemd.so.0 that haven uses. bus.c loads them when they are first needed. */
+/* The functions of libsystemd.so.0 that haven uses. bus.c loads them with dlopen() when they are first
+ * needed. */
 #pragma once
 
 #include <systemd/sd-bus.h>

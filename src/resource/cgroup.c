@@ -1,3 +1,4 @@
+/* Creates, kills, monitors and removes the cgroups of resources through the cgroup v2 file system. */
 #include "resource/cgroup.h"
 
 #include "base/file.h"
@@ -13,7 +14,7 @@
 #include <unistd.h>
 
 #define EVENTS_SIZE 256
-#define KILL_ROUNDS 10 /* of the kernels before 5.14, which have no cgroup.kill: forking races with us */
+#define KILL_ROUNDS 10 /* Before Linux 5.14 there is no cgroup.kill, and killing races with fork(). */
 
 static void append_name(char *path, const char *name)
 {
@@ -44,8 +45,9 @@ int resource_cgroup_make(const char *path)
         *strrchr(above, '/') = '\0';
         if (mkdir(above, 0755) == -1 && errno != EEXIST)
                 return -errno;
-        /* An empty one is replaced: since Linux 6.14 a program cloned into a cgroup that was killed before
-         * dies at once, because its count of kills is compared with that of the cgroup it was cloned from. */
+        /* Replace an existing empty cgroup. Since Linux 6.14, a process that is cloned into a previously
+         * killed cgroup dies immediately, because the kernel compares that cgroup's kill count with the count
+         * of the parent's cgroup. */
         rmdir(path);
         return mkdir(path, 0755) == -1 && errno != EEXIST ? -errno : 0;
 }
@@ -58,10 +60,10 @@ void resource_cgroup_remove(const char *path)
                 return;
         snprintf(above, sizeof(above), "%s", path);
         *strrchr(above, '/') = '\0';
-        rmdir(above); /* fails as long as another resource is there, and should */
+        rmdir(above); /* This fails, as intended, while the group has another resource's cgroup. */
 }
 
-/* Calls `fn` for each process in it until one answers true. */
+/* Calls `fn` for each process in the cgroup until `fn` returns true. Returns true in that case. */
 static bool each_process(const char *path, bool fn(pid_t pid, void *user), void *user)
 {
         char file[CGROUP_PATH + 32];
@@ -119,7 +121,7 @@ int resource_cgroup_kill(const char *path)
 struct resource_cgroup_await {
         int fd;
         struct loop_watch *watch;
-        struct loop_timer *soon; /* it was empty already when asked */
+        struct loop_timer *soon; /* Calls `on_empty` if the cgroup was empty from the start. */
         cgroup_empty_fn *on_empty;
         void *user;
 };
@@ -130,7 +132,8 @@ static bool read_populated(int fd)
         ssize_t n = pread(fd, text, sizeof(text) - 1, 0);
 
         if (n == -1)
-                return errno != ENODEV; /* the cgroup is gone, and so is what was in it */
+                /* ENODEV means that the cgroup was removed, so it has no processes. */
+                return errno != ENODEV;
         text[n] = '\0';
         return !strstr(text, "populated 0");
 }
@@ -165,7 +168,7 @@ struct resource_cgroup_await *resource_cgroup_await_new(uv_loop_t *loop, const c
         snprintf(file, sizeof(file), "%s/cgroup.events", path);
         w->fd = path[0] ? open(file, O_RDONLY | O_CLOEXEC) : -1;
         bool unreadable = path[0] && w->fd == -1 && errno != ENOENT && errno != ENODEV;
-        /* reading first arms the notice of every later change */
+        /* Read the file first, so that the kernel reports every change after this read. */
         bool populated = w->fd != -1 && read_populated(w->fd);
         if (populated)
                 w->watch = loop_watch_new(loop, w->fd, UV_PRIORITIZED, on_events, w);

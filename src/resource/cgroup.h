@@ -1,7 +1,9 @@
-/* cgroup.h - one cgroup (version 2) per resource: what it started is in there, however it forked.
+/* Manages one cgroup (version 2) for each resource, so that haven-core can find and kill all processes of the
+ * resource, however they have forked.
  *
- * Kernel: Documentation/admin-guide/cgroup-v2.rst (cgroup.kill, cgroup.events). An empty path is "no cgroup
- * on this machine": such a one is always empty and killing it does nothing. */
+ * See Documentation/admin-guide/cgroup-v2.rst in the kernel for cgroup.kill and cgroup.events. The path ""
+ * means that cgroups are unavailable on this machine. Such a cgroup is always empty, and killing it does
+ * nothing. */
 #pragma once
 
 #include "base/running.h"
@@ -13,19 +15,22 @@
 
 #define CGROUP_PATH 1024
 
-/* Writes "ROOT/GROUP/RESOURCE", '/' inside names turned into '_'; "" if `root` is. */
+/* Writes "ROOT/GROUP/RESOURCE" to `path`, replacing '/' in the two names with '_'. Writes "" if `root` is
+ * "". */
 void resource_cgroup_path(const char *root, const char *group, const char *resource,
                           char path[static CGROUP_PATH]);
-/* Makes the directory, afresh if nothing is in it, and the one above it. 0 or a negative errno. */
+/* Creates the cgroup and its parent. An existing cgroup is recreated if it is empty. `path` must not be "".
+ * Returns 0 or a negative errno. */
 int resource_cgroup_make(const char *path);
-/* Removes it if it is empty. */
+/* Removes the cgroup if it is empty, and then its parent if that is empty too. */
 void resource_cgroup_remove(const char *path);
-/* Whether the process is in it or below it. */
+/* Returns true if the process is a direct member of the cgroup. */
 bool resource_cgroup_contains(const char *path, pid_t pid);
-/* SIGKILL to everything in it and below it. 0 or a negative errno. */
+/* Sends SIGKILL to all processes in the cgroup and its descendants. Returns 0 or a negative errno. */
 int resource_cgroup_kill(const char *path);
 
-/* Waits until nothing is in it; never calls back before it has returned. NULL: cannot be watched. */
+/* Waits asynchronously until a cgroup is empty. resource_cgroup_await_new() never calls `on_empty` before it
+ * returns, and returns NULL if the cgroup cannot be monitored. */
 struct resource_cgroup_await;
 typedef void cgroup_empty_fn(void *user);
 struct resource_cgroup_await *resource_cgroup_await_new(uv_loop_t *loop, const char *path,

@@ -1,9 +1,10 @@
-/* copy.c - the kinds `postgresql`, `mariadb` and `drbd`: data of which each node of the group has a copy.
+/* The resource types `postgresql`, `mariadb` and `drbd`: replicated data, of which each node of the group has
+ * a copy.
  *
- * haven-data (src/data) keeps the server, on every node of the group and as long as havend runs. It is told
- * here what is wanted, and what it says becomes the group's events. `started` is the copy that is written:
- * elsewhere it is `stopped`, and follows. What ends while it is written has left its epoch for good (K5):
- * nothing is mended in place, and the cluster gives a new epoch, here or elsewhere. */
+ * haven-data (src/data) manages the server on every node of the group for as long as havend runs. This file
+ * sends it the desired state, and turns its reports into resource events. The resource is `started` on the
+ * primary, and `stopped` on the replicas. A primary that stops can never resume its epoch (K5). It is
+ * therefore not restarted in place; the cluster assigns a new epoch to this or another node. */
 #include "resource/copy.h"
 
 #include "base/log.h"
@@ -22,29 +23,31 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define GIVES_UP span_s(10) /* what uses the data ends for so long: it waits for what does not come */
+/* If a resource that uses the data takes this long to stop, it is waiting for a write that will never be
+ * confirmed. */
+#define GIVES_UP span_s(10)
 #define TICK     span_ms(500)
-#define KILLS_IN span_s(3) /* for haven-data to kill a hung primary */
+#define KILLS_IN span_s(3) /* The time for haven-data to kill a hung primary. */
 
 struct database {
         struct resource r;
-        struct copy_process *process; /* NULL: this node has none of it, or nobody has spoken of it yet */
-        const struct config *of;      /* what its settings were made from, */
-        uint64_t named;               /* and the nodes in them */
+        struct copy_process *process; /* NULL if this node has no copy, or before the first copies(). */
+        const struct config *of;      /* The configuration from which the settings were built. */
+        uint64_t named;               /* The nodes that the settings name. */
         struct data_node node[NODES_MAX];
-        struct cluster_copies copies; /* as the cluster wants it */
-        bool rests;                   /* nobody is to be served: the server is down */
-        bool closes;                  /* what uses the data is being ended, */
-        instant closing;              /* since then */
-        struct data_want want;        /* as it was said last */
+        struct cluster_copies copies; /* The desired state according to the cluster. */
+        bool rests;            /* The server is to be shut down, because no clients are to be served. */
+        bool closes;           /* The resources that use the data are being stopped. */
+        instant closing;       /* When `closes` became true. */
+        struct data_want want; /* The last desired state that was sent to haven-data. */
         uint32_t orders;
-        uint64_t since; /* the order in which it was first told what it is to be now */
+        uint64_t since; /* The number of the first command that had the current goal. */
         struct copy_view view;
         struct copy_health health;
         struct copy_placement placement;
         struct copy_switchover switchover;
         struct copy_hang hang;
-        struct epoch hung; /* the last epoch whose primary was given up */
+        struct epoch hung; /* The last epoch whose primary was declared hung. */
         struct loop_timer *tick;
         struct resource_cgroup_await *emptied;
         char cgroup[CGROUP_PATH];
@@ -60,7 +63,7 @@ static struct epoch epoch_of(const struct resource *r)
         return (struct epoch){.term = r->epoch.term, .n = r->epoch.n};
 }
 
-/* --- what it is told --- */
+/* --- Commands to haven-data --- */
 
 static const struct config_group *find_group(const struct resource *r)
 {
@@ -70,8 +73,9 @@ static const struct config_group *find_group(const struct resource *r)
         return g < 0 ? NULL : &c->group[g];
 }
 
-/* Those of the group; and who has left it, as long as the database has to wait for them (K2), or does: it is
- * told by name whom to leave out. */
+/* Returns the nodes that haven-data must know by name: the members of the group, and former members for which
+ * the database must wait (K2) or still waits. haven-data needs their names to remove them from the
+ * synchronous set. */
 static uint64_t nodes_of(const struct database *c, const struct config_group *g)
 {
         uint64_t nodes = c->copies.current | c->copies.wait | c->view.is.waits;
@@ -81,7 +85,8 @@ static uint64_t nodes_of(const struct database *c, const struct config_group *g)
         return nodes;
 }
 
-/* One that no file names any more is called as it was. */
+/* Updates the names and addresses of the nodes. A node that is no longer in the configuration keeps its
+ * previous name. */
 static void name_nodes(struct database *c, const struct config_group *g)
 {
         const struct config *config = c->r.world->setup.config;
@@ -102,7 +107,8 @@ static void name_nodes(struct database *c, const struct config_group *g)
         }
 }
 
-/* A disk is the kernel's, and needs its own rights; and somebody who knows what the group mounts of it. */
+/* Adds the settings for DRBD. Managing the kernel device requires root, and haven-data must know which file
+ * system the group mounts on the device. */
 static void set_disk(const struct database *c, struct data_settings *s)
 {
         const struct config_group *g = find_group(&c->r);
@@ -123,7 +129,7 @@ static void make_settings(const struct database *c, struct data_settings *s)
         const struct resource *r = &c->r;
         const struct engine_setup *setup = &r->world->setup;
 
-        memset(s, 0, sizeof(*s)); /* they are compared byte by byte */
+        memset(s, 0, sizeof(*s)); /* The settings are compared byte by byte. */
         data_settings_configure(s, setup->config, find_group(r), &r->config);
         text_copy(s->group, sizeof(s->group), r->group);
         text_copy(s->secret, sizeof(s->secret), setup->data_secret);
@@ -143,8 +149,10 @@ static enum data_begin begin_with(enum copies_begin begin)
         }
 }
 
-/* With a stop ends the right to ask for fewer that confirm (rule 12). What waits for one that is gone would wait
- * for ever, and could not be ended: its writes are acknowledged to nobody, and may fail. */
+/* Returns true if haven-data may fail the writes that are waiting for a replica. Once the group is stopping,
+ * this node may no longer ask to shrink the synchronous set (rule 12). A process that waits for a failed
+ * replica would then wait forever and could not be stopped. Its writes have not been acknowledged, so failing
+ * them is safe. */
 static bool is_lost(const struct database *c)
 {
         instant now = instant_now();
@@ -155,7 +163,8 @@ static bool is_lost(const struct database *c)
                 instant_reached(now, instant_add(c->closing, GIVES_UP)));
 }
 
-/* K9: a replica is not delayed while it is still recorded as synchronous. */
+/* Returns the replication delay in seconds. A replica is not delayed while it is still recorded as
+ * synchronous (K9). */
 static uint32_t delay_of(const struct database *c)
 {
         int self = c->r.world->setup.self;
@@ -212,8 +221,8 @@ static bool is_same_goal(const struct data_want *a, const struct data_want *b)
         return a->goal == b->goal && (a->goal != DATA_LEAD || epoch_equal(a->epoch, b->epoch));
 }
 
-/* An order's number holds the end of the revision that it came of, so that what is said of one names the
- * other. JSON has room for 53 bits. */
+/* The upper half of a command number (`order`) holds the low bits of the revision from which the command
+ * derives, so that a report also identifies that revision. JSON numbers are exact up to 53 bits. */
 #define REVISION_BITS 20
 #define REVISION_MASK ((1U << REVISION_BITS) - 1)
 
@@ -247,7 +256,7 @@ static void pass_on(struct database *c)
         copy_process_want(c->process, &want);
 }
 
-/* --- what it says --- */
+/* --- Reports from haven-data --- */
 
 static bool has_left(const struct database *c)
 {
@@ -256,8 +265,9 @@ static bool has_left(const struct database *c)
         return c->view.heard && !epoch_none(left) && epoch_compare(left, epoch_of(&c->r)) >= 0;
 }
 
-/* One from before haven serves on until the group has an owner, and leads nothing of the cluster's (take_step() of
- * src/data/turn.c). One that has led, or is to follow another, is being ended. */
+/* Returns true for a server that was already running before haven took over. Such a server keeps serving
+ * until the group has an owner, but is not the primary of any epoch (take_step() in src/data/turn.c). A
+ * server that has been the cluster's primary, or must replicate from another node, is stopped instead. */
 static bool serves_on(const struct database *c)
 {
         const struct data_is *is = &c->view.is;
@@ -266,7 +276,8 @@ static bool serves_on(const struct database *c)
                (is->data == DATA_COPY_FOUND || is->data == DATA_COPY_NONE);
 }
 
-/* It leads nothing, and has heard that it is not to. */
+/* Returns true if haven-data has received the current goal, and the server is not the primary of any
+ * epoch. */
 static bool has_stopped(const struct database *c)
 {
         const struct data_is *is = &c->view.is;
@@ -317,9 +328,9 @@ static void on_trouble(void *user, const char *text)
 {
         struct database *c = user;
 
-        c->view.is.stalled = false; /* the probe has ended with the process */
+        c->view.is.stalled = false; /* The probe has ended together with haven-data. */
         c->hang.silent = SPAN_ZERO;
-        if (!c->view.heard) /* it has said why */
+        if (!c->view.heard) /* haven-data has already logged why it cannot start. */
                 return;
         log_warning("%s %s: %s; starting it again", c->r.kind->name, c->r.config.name, text);
 }
@@ -327,14 +338,15 @@ static void on_trouble(void *user, const char *text)
 static const struct copy_process_events events = {
         .on_is = on_is, .on_event = on_event, .on_trouble = on_trouble};
 
-/* --- a primary that hangs --- */
+/* --- Hung primaries --- */
 
 static bool is_given_up(const struct database *c)
 {
         return !epoch_none(c->hung) && epoch_equal(c->hung, epoch_of(&c->r));
 }
 
-/* Without a replica that can take over, a kill would only add crash recovery to the outage. */
+/* Kills a hung primary, but only if a replica can take over. Otherwise the kill would only add crash recovery
+ * to the outage. */
 static void check_for_hang(struct database *c)
 {
         struct resource *r = &c->r;
@@ -358,8 +370,9 @@ static void check_for_hang(struct database *c)
         pass_on(c);
 }
 
-/* Processes that wait for a disk may outlast SIGKILL. The failover does not depend on their end: the former primary cannot
- * acknowledge a write without the replica that takes over (K2). */
+/* Reports a hung primary as stopped without waiting for its processes, which can survive SIGKILL while they
+ * wait for a disk. The failover is safe anyway: the former primary cannot acknowledge a write without the
+ * replica that takes over (K2). */
 static void abandon(struct database *c)
 {
         resource_cgroup_kill(c->cgroup);
@@ -377,13 +390,13 @@ static void on_tick(void *user)
         copy_switchover_step(&c->switchover, &c->r, &c->placement);
         if (c->process)
                 check_for_hang(c);
-        if (c->switchover.delays) { /* the group asks again if it still waits */
+        if (c->switchover.delays) { /* The group calls catches_up() again if it is still waiting. */
                 c->switchover.delays = false;
                 resource_say(&c->r, RESOURCE_EV_COPY, "%s", "");
         }
 }
 
-/* --- the kind --- */
+/* --- Resource operations --- */
 
 static int init(struct resource *r)
 {
@@ -392,7 +405,8 @@ static int init(struct resource *r)
         if (r->world->setup.cgroup_root[0])
                 text_format(root, sizeof(root), "%s.data", r->world->setup.cgroup_root);
         resource_cgroup_path(root, r->group, r->config.name, of(r)->cgroup);
-        if (r->config.kind == RESOURCE_DRBD) /* has no server, and applies each write before it confirms it */
+        /* DRBD has no server that could hang, and applies each write before confirming it. */
+        if (r->config.kind == RESOURCE_DRBD)
                 return 0;
         of(r)->tick = loop_timer_new(r->world->setup.loop, on_tick, r);
         if (!of(r)->tick)
@@ -414,7 +428,7 @@ static void forget_kill(struct database *c)
         c->emptied = NULL;
 }
 
-/* One that a reload has added is told later what the cluster wants of it. */
+/* A resource that a reload has just added gets its desired state later, through copies(). */
 static void start(struct resource *r)
 {
         forget_kill(of(r));
@@ -434,7 +448,8 @@ static void stop(struct resource *r)
                 judge(of(r));
 }
 
-/* What a former core left is taken over by haven-data, which may have to wait for the one before it. */
+/* haven-data takes over the server that an earlier haven-core has left running. It might first have to wait
+ * for the previous haven-data to exit. */
 static void look(struct resource *r)
 {
         pass_on(of(r));
@@ -474,7 +489,7 @@ static bool expired(struct resource *r)
         return c->emptied != NULL;
 }
 
-/* The server goes down, and haven-data with it; this may take longer than the resource lives. */
+/* Shuts down the server and haven-data. The shutdown can continue after the resource has been freed. */
 static void withdraw(struct resource *r)
 {
         struct database *c = of(r);
@@ -494,7 +509,7 @@ static void renew_settings(struct database *c, const struct config_group *g)
         struct data_settings *s = malloc(sizeof(*s));
 
         if (!s)
-                return; /* tried again with the next turn */
+                return; /* The next call of copies() tries again. */
         name_nodes(c, g);
         make_settings(c, s);
         if (c->process)

@@ -1,4 +1,5 @@
-/* copy.h - what the database of a group, of which each node has a copy, says of itself (copy.c). */
+/* The state of this node's copy of a group's replicated data (a database or DRBD device), as copy.c presents
+ * it to the rest of haven-core. */
 #pragma once
 
 #include "base/instant.h"
@@ -8,25 +9,28 @@
 #include <stdint.h>
 
 struct copy_view {
-        bool heard;        /* it has said something since this core began; else the rest means nothing */
-        instant heard_at;  /* when the latest report arrived */
-        uint32_t revision; /* of the struct cluster_copies that `is` came of */
-        bool unresponsive; /* the server is suspected of hanging */
-        struct copy_process *process; /* NULL: this node has no copy */
-        struct data_is is;            /* masks and places of nodes are those of the configuration */
+        /* haven-data has reported since this haven-core started; otherwise the report is invalid. */
+        bool heard;
+        instant heard_at;             /* When the latest report arrived. */
+        uint32_t revision;            /* The revision of struct cluster_copies to which `is` responds. */
+        bool unresponsive;            /* The server is suspected of hanging. */
+        struct copy_process *process; /* NULL if this node has no copy. */
+        struct data_is is; /* The latest report; node masks and indices are those of the configuration. */
 };
 
-/* What placement means for this node's copy. */
+/* The results of placement that affect this node's copy. */
 struct copy_placement {
         struct epoch
-                switchover; /* in which this node takes over from a primary that still serves; none: it does not */
-        bool alternative; /* another node is fully eligible; only set during a switchover or for an unresponsive server */
+                /* The epoch in which this node takes over from a primary that is still serving, if any. */
+                switchover;
+        /* Another node is fully eligible. Set only during a switchover or for an unresponsive server. */
+        bool alternative;
 };
 
 struct engine;
 struct resource;
 
-/* To be called before each engine_copies(). */
+/* Passes the placement to the group's replicated resource. Call it before each engine_copies(). */
 void engine_copy_place(struct engine *e, int group, const struct copy_placement *placement);
-/* Does nothing for other types of resources. */
+/* Passes the placement to one resource. Does nothing if the resource is not a database. */
 void resource_copy_place(struct resource *r, const struct copy_placement *placement);

@@ -1,3 +1,4 @@
+/* Detects a hung database server from the reports of haven-data, or from their absence. */
 #include "resource/copy_hang.h"
 
 #include "base/log.h"
@@ -5,7 +6,7 @@
 
 #define STEP_MOST      span_s(1)
 #define SUSPECTED_MOST span_s(10)
-#define SILENT_LEAST   span_s(15) /* haven-data waits for up to 10 s between attempts */
+#define SILENT_LEAST   span_s(15) /* haven-data waits for up to 10 s between attempts. */
 
 static const struct problem_type server_hung = {
         .code = "data-server-hung",

@@ -1,11 +1,12 @@
-/* The problems of a database or DRBD disk on this node. */
+/* Defines the problems of databases and DRBD devices, and derives them from the reports of this node's
+ * haven-data. */
 #include "resource/copy_problems.h"
 
 #include "base/text.h"
 #include "problem/problem.h"
 
-#define STALE_AFTER   span_s(15) /* haven-data reports every second, and every 10 s while it keeps failing */
-#define FAILING_AFTER span_s(15) /* failures during a switchover end sooner */
+#define STALE_AFTER   span_s(15) /* haven-data reports every second, and every 10 s while it keeps failing. */
+#define FAILING_AFTER span_s(15) /* Failures during a switchover end sooner than this. */
 
 static const struct problem_type state_unknown = {
         .code = "data-state-unknown",

@@ -1,19 +1,20 @@
-/* copy_problems.h - the problems of a database or DRBD disk on this node, derived from the reports of haven-data. */
+/* Raises the problems of a database or DRBD device on this node, based on the reports of haven-data. */
 #pragma once
 
 #include "resource/copy.h"
 #include "resource/kind.h"
 
-/* Begins as all zeros. */
+/* Initialize this struct with zeros. */
 struct copy_health {
-        instant reported; /* the last report; before the first one, the first readiness pass */
-        instant unasked;  /* since when a running server has not answered haven's queries; zero: it does */
-        instant first_failed, last_failed; /* the present series of failure reports; zero: there is none */
-        char failure[DATA_TEXT];           /* the text of its last report */
+        /* The time of the last report; before any report, that of the first readiness pass. */
+        instant reported;
+        instant unasked; /* Since when the running server has not answered queries; zero if it answers. */
+        instant first_failed, last_failed; /* The current series of failure reports; zero if there is none. */
+        char failure[DATA_TEXT];           /* The message of the last failure report. */
 };
 
-/* Called for each report. */
+/* Updates `h`. Call it for each report of haven-data. */
 void copy_health_update(struct copy_health *h, const struct data_want *want, const struct data_is *is);
-/* As `readiness` in struct kind. */
+/* Raises the current problems. See `readiness` in struct kind. */
 void copy_problems(struct copy_health *h, const struct resource *r, const struct data_want *want,
                    const struct problem_sink *to);

@@ -1,3 +1,4 @@
+/* Starts and restarts haven-data, and exchanges JSON messages with it over a socket pair. */
 #include "resource/copy_process.h"
 
 #include "base/log.h"
@@ -15,34 +16,35 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#define PAUSE_FIRST   span_ms(100) /* before it is started again, */
-#define PAUSE_MOST    span_s(10)   /* longer each time, */
-#define LIVES_WELL    span_s(30)   /* until it has lived so long */
-#define EXIT_PATIENCE span_s(5)    /* from the end of its socket to its own; it may be waiting for a disk */
-#define AT_ONCE       16           /* messages taken in one turn of the loop */
+#define PAUSE_FIRST span_ms(100) /* The first delay before haven-data is restarted. */
+#define PAUSE_MOST  span_s(10)   /* The delay doubles each time, up to this limit. */
+#define LIVES_WELL  span_s(30)   /* The delay is reset after haven-data has run this long. */
+/* The time to exit after its socket is closed; haven-data might be waiting for a disk. */
+#define EXIT_PATIENCE span_s(5)
+#define AT_ONCE       16 /* The maximum number of messages read in one loop iteration. */
 
 struct copy_process {
         struct resource_world *world;
         const char *engine;
         char cgroup[CGROUP_PATH];
-        struct data_settings settings, next; /* in force; for the one that follows */
+        struct data_settings settings, next; /* The settings in effect, and those for the next haven-data. */
         struct data_report report;
         struct data_want want;
-        bool wanted, unsent; /* `want` was given; it has not reached the process */
+        bool wanted, unsent; /* `want` has been set; the last message could not be sent yet. */
         const struct copy_process_events *events;
         void *user;
 
-        int pidfd; /* -1: it does not run */
+        int pidfd; /* -1 if haven-data is not running. */
         int socket;
         struct loop_watch *ended, *readable;
         instant began;
         span pause;
-        struct loop_timer *timer; /* it is started again; or what is under way has lasted too long */
+        struct loop_timer *timer; /* The restart delay, or the timeout of an exit or server shutdown. */
 
-        bool leaves;                /* its socket is closed: another one follows when it has ended */
-        bool stops;                 /* the server is to end first: for other data, or for good */
-        bool for_good;              /* copy_process_end() */
-        struct copy_process *other; /* in world->ending */
+        bool leaves; /* The socket is closed; a new haven-data starts once the old one has exited. */
+        bool stops;  /* The server must stop first, because its data directory changes or it is withdrawn. */
+        bool for_good;              /* Set by copy_process_end(). */
+        struct copy_process *other; /* The next entry in world->ending. */
 };
 
 static void launch(struct copy_process *p);
@@ -57,7 +59,7 @@ static void close_socket(struct copy_process *p)
         p->report = (struct data_report){0};
 }
 
-/* It ends by itself at the end of its socket. */
+/* Asks haven-data to exit by closing its socket. */
 static void let_go(struct copy_process *p)
 {
         close_socket(p);
@@ -86,7 +88,7 @@ static void finish(struct copy_process *p)
                 world->on_ended(world->ended_user);
 }
 
-/* --- what is said --- */
+/* --- Messages --- */
 
 static void send_text(struct copy_process *p, const char *text, size_t n)
 {
@@ -148,14 +150,14 @@ static void on_socket(void *user, int events)
                 if (n == -1 && (errno == EAGAIN || errno == EINTR))
                         return;
                 if (n <= 0) {
-                        close_socket(p); /* it is about to end */
+                        close_socket(p); /* haven-data is about to exit. */
                         return;
                 }
                 take(p, text, (size_t)n);
         }
 }
 
-/* --- its life --- */
+/* --- Starting and restarting --- */
 
 static void kill_all(struct copy_process *p)
 {
@@ -176,7 +178,7 @@ static void on_ended(void *user, int events)
                 spawn_status_format(status, how);
         loop_watch_free(p->ended);
         p->ended = NULL;
-        on_socket(p, 0); /* its last words */
+        on_socket(p, 0); /* Read the remaining messages. */
         close_socket(p);
         close(p->pidfd);
         p->pidfd = -1;
@@ -220,7 +222,8 @@ static int run(struct copy_process *p, int its_end)
         return error;
 }
 
-/* The supervisor kills what is below its own cgroup when a lease ends; servers go on, beside it. */
+/* Creates the server's cgroup. It lies outside the supervisor's cgroup tree, whose processes are killed when
+ * the lease expires, so that the server keeps running. */
 static void make_cgroup(struct copy_process *p)
 {
         char root[CGROUP_PATH];
@@ -272,7 +275,7 @@ static void launch(struct copy_process *p)
         }
         loop_timer_clear(p->timer);
         send_text(p, text, data_settings_write(&p->settings, text, sizeof(text)));
-        explicit_bzero(text, sizeof(text)); /* the secret */
+        explicit_bzero(text, sizeof(text)); /* The settings contain the replication secret. */
         send_want(p);
 }
 
@@ -284,7 +287,7 @@ static void on_time(void *user)
                 launch(p);
                 return;
         }
-        if (p->leaves && p->pidfd != -1) { /* it stands still; the server need not suffer for it */
+        if (p->leaves && p->pidfd != -1) { /* haven-data hangs; kill it, but leave the server running. */
                 copy_process_kill(p);
                 return;
         }
@@ -324,21 +327,22 @@ struct copy_process *copy_process_new(struct resource_world *world, const char *
         return p;
 }
 
-/* As they would be sent. */
+/* Compares two sets of settings in their serialized form. */
 static bool is_same(const struct data_settings *a, const struct data_settings *b)
 {
         static char x[DATA_TALK_MAX], y[DATA_TALK_MAX];
         size_t n = data_settings_write(a, x, sizeof(x)), m = data_settings_write(b, y, sizeof(y));
         bool same = n == m && memcmp(x, y, n) == 0;
 
-        explicit_bzero(x, n); /* the secret */
+        explicit_bzero(x, n); /* The settings contain the replication secret. */
         explicit_bzero(y, m);
         return same;
 }
 
 void copy_process_renew(struct copy_process *p, const struct data_settings *settings)
 {
-        /* a disk is in use by others, who are not asked here: its haven-data sees to that */
+        /* A DRBD device is not stopped here, because other resources might be using it. Its haven-data
+         * handles the change. */
         bool moved = settings->disk[0] == '\0' && strcmp(p->settings.data, settings->data) != 0;
 
         if (is_same(&p->next, settings))

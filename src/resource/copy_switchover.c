@@ -1,8 +1,10 @@
+/* Delays a switchover to this node until its replica has caught up, and cancels the switchover if that takes
+ * too long. */
 #include "resource/copy_switchover.h"
 
 #include "problem/problem.h"
 
-#define LONGEST_WAIT span_s(60) /* havend waits only 90 s for a stop to begin */
+#define LONGEST_WAIT span_s(60) /* At shutdown, havend waits only 90 s for a stop to begin. */
 
 static const struct problem_type replica_lagging = {
         .code = "data-replica-lagging",

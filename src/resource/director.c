@@ -1,8 +1,10 @@
-/* director.c - the kind `director`: load balancing, done by src/director.
+/* The resource type `director`, a load balancer. This file connects the resource interface (kind.h) to
+ * src/director, and monitors the director's ldirectord configuration files.
  *
- * Of ldirectord's files each is followed by itself. One that is wrong stops nobody: what was read before goes
- * on, also in the next core, and a director that never had anything else does not start, and says why. Once the loop
- * turns, they are read beside it (director_look.h, and plan_made). */
+ * Each file is monitored separately. An invalid file does not stop a running director: the last valid
+ * configuration stays in effect, even after a restart of haven-core. A director that has never had a valid
+ * configuration does not start, and reports why. Once the event loop runs, the files are read only in worker
+ * threads (director_look.h and struct plan_made). */
 #include "director/director.h"
 
 #include "base/log.h"
@@ -17,17 +19,17 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* How often the files are looked at. */
+/* The interval at which the files are checked for changes. */
 #define WATCH_EVERY span_s(2)
 
 struct director_resource {
         struct resource r;
         struct director *director;
-        char why[PLAN_WHY]; /* what is wrong with the only plan it was given; "": it has had a good one */
-        char file_error[PROBLEM_TEXT_SIZE]; /* found when the files were last read */
-        struct plan files;                  /* they alone, as they were last read, good or wrong */
-        bool unread;                        /* the configuration has come without them */
-        struct director_look *look;         /* NULL: there have never been any */
+        char why[PLAN_WHY];                 /* Why the director has no valid plan; "" once it has had one. */
+        char file_error[PROBLEM_TEXT_SIZE]; /* The error found when the files were last read. */
+        struct plan files;                  /* Only the list of files, as last read, whether valid or not. */
+        bool unread;                        /* The configuration was applied before its files were read. */
+        struct director_look *look;         /* NULL if the director has never had any files. */
         struct loop_timer *watch;
 };
 
@@ -59,7 +61,8 @@ static void on_event(void *user, enum director_event event, const char *text)
         }
 }
 
-/* Our own copy of what cannot change without a new director; the pools and services went into its plan. */
+/* Makes a private copy of the settings that cannot change without a new director. The pools and services are
+ * left out, because they are part of the plan. */
 static int keep_settings(struct resource *r)
 {
         struct config_director *own = malloc(sizeof(*own));
@@ -75,9 +78,10 @@ static int keep_settings(struct resource *r)
         return own ? 0 : -ENOMEM;
 }
 
-/* --- files --- */
+/* --- ldirectord files --- */
 
-/* One that is wrong now, and was right, is reread as it asked for then. */
+/* Returns the `autoreload` setting of a file. A file that has become invalid keeps the setting of its last
+ * valid version. */
 static bool was_reread(const struct director_resource *d, const struct plan_file *now)
 {
         for (size_t i = 0; i < d->files.file_count && !now->read; i++)
@@ -98,7 +102,8 @@ static int remember_files(struct director_resource *d, const struct plan *p)
         return error;
 }
 
-/* Another plan, and whether it is right. If it is wrong, that is said, and the old one stands. */
+/* Applies a new plan, and takes ownership of it. `error` and `why` are the result of building the plan. If
+ * the plan is invalid, the error is reported and the previous plan stays in effect. */
 static int take_plan(struct resource *r, struct plan *plan, int error, const char *why)
 {
         struct director_resource *d = of(r);
@@ -124,7 +129,7 @@ static int take_plan(struct resource *r, struct plan *plan, int error, const cha
         return error;
 }
 
-/* In the configuration that is in force. */
+/* Returns this director's section in the current configuration, or NULL. */
 static const struct config_director *find_config(const struct resource *r)
 {
         const struct config *c = r->world->setup.config;
@@ -147,7 +152,8 @@ static bool is_of(const struct config_group *g, int node)
         return false;
 }
 
-/* A node on which it could not start is no place for the group: that is known before the other node is lost. */
+/* Marks this node as ineligible for the group if the director cannot start here, so that the cluster knows
+ * this before a failover. */
 static void judge(struct resource *r)
 {
         const struct config *c = r->world->setup.config;
@@ -173,7 +179,8 @@ static void on_watch(void *user)
         loop_timer_set(d->watch, WATCH_EVERY);
 }
 
-/* Else a reload has come meanwhile, with others. */
+/* Returns true if `files` matches the current list of files. It does not if a reload has changed the list
+ * while the worker thread was busy. */
 static bool are_ours(const struct director_resource *d, const struct plan *files)
 {
         bool same = files->file_count == d->files.file_count;
@@ -220,7 +227,8 @@ static void on_looked(void *user, struct looked *l)
         judge(r);
 }
 
-/* The first look comes in the loop's next turn: who hears of it is not there yet. */
+/* Starts to monitor the files. The first check runs in the next loop iteration, because the receiver of its
+ * events does not exist yet. */
 static int watch_files(struct resource *r)
 {
         struct director_resource *d = of(r);
@@ -237,7 +245,7 @@ static int watch_files(struct resource *r)
         return error;
 }
 
-/* A group of this node has it as a real server's. */
+/* Returns true if a group of this node has a `realserver` resource with this address. */
 static bool serves(void *user, const struct ip *ip)
 {
         const struct resource *r = user;
@@ -261,9 +269,11 @@ static bool is_director(const struct resource_world *world, const struct config_
         return false;
 }
 
-/* As the configuration wants it: made beside the loop, or known from before and read again soon; nobody waits for us when
- * a node starts that has had none, so that one's files are read now. What comes back in a reload or comes late has neither,
- * and starts when they are read. */
+/* Builds the plan for `config` without blocking the event loop. Normally a worker thread has built the plan
+ * in advance. Otherwise the last valid plan is used until the files have been read again. If there is none
+ * and haven-core is still starting up, nothing depends on the loop yet, so the files are read immediately. In
+ * the remaining case, such as a director that a reload brings back, the result is PLAN_UNREAD and the
+ * director can start once the files are read. */
 static int make_plan(const struct resource *r, const struct config_director *config, struct plan *ret_plan,
                      char why[static PLAN_WHY])
 {
@@ -279,7 +289,8 @@ static int make_plan(const struct resource *r, const struct config_director *con
         return error;
 }
 
-/* A wrong file is no error: somebody has to write another, and the rest of the group need not wait for that. */
+/* Builds the initial plan. An invalid file is not an error here, because an operator has to correct the file
+ * and the rest of the group need not wait for that. */
 static int take_first_plan(struct resource *r, const struct config_director *config, struct plan *ret_plan)
 {
         struct director_resource *d = of(r);

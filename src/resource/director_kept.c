@@ -1,3 +1,5 @@
+/* Saves copies of valid ldirectord files in the run directory, and rebuilds a director's plan from those
+ * copies. */
 #include "resource/director_kept.h"
 
 #include "base/file.h"
@@ -9,7 +11,8 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Below a line that names the file. NULL: a path that is too long. */
+/* Returns the path of a saved file, or NULL if the path is too long. The first line of a saved file is a
+ * comment with the path of the original. */
 static const char *kept_path(const struct resource *r, size_t number, char path[static PATH_SIZE])
 {
         int n = snprintf(path, PATH_SIZE, "%s/director.%s.%s.file%zu", r->world->setup.run_dir, r->group,
@@ -59,7 +62,7 @@ static bool is_kept(const char *path, const char *of_path)
         return strncmp(line, "# ", 2) == 0 && strcmp(line + 2, of_path) == 0;
 }
 
-/* Under the names of the files as they are now. */
+/* The resulting plan lists the original files, not the saved copies. */
 bool director_take_kept(const struct resource *r, const struct config_director *config, struct plan *plan)
 {
         struct config_director before = *config;

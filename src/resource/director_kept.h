@@ -1,11 +1,13 @@
-/* director_kept.h - ldirectord's files as they were when they were right last, in the run directory: for a core that finds
- * them wrong. */
+/* Saves the last valid version of a director's ldirectord files in the run directory. A restarted haven-core
+ * uses this version until it has read valid files. */
 #pragma once
 
 #include "director/plan.h"
 #include "resource/kind.h"
 
-/* Takes the texts out of the plan, and keeps them; not of files that are larger than PLAN_TEXT_MAX together. */
+/* Saves the contents of the plan's files, and frees them in the plan. A file is not saved if the total size
+ * would exceed PLAN_TEXT_MAX. */
 void director_keep(const struct resource *r, struct plan *p);
-/* Puts the plan of before in the place of `plan`, which is wrong. False: there is none. */
+/* Replaces `plan`, which is invalid or unread, with a plan built from the saved files. Returns false if there
+ * is no usable saved version. */
 bool director_take_kept(const struct resource *r, const struct config_director *config, struct plan *plan);

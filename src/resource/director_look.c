@@ -1,3 +1,4 @@
+/* Runs the change detection and parsing of ldirectord files in a worker thread of haven-core. */
 #include "resource/director_look.h"
 
 #include "child/beside.h"
@@ -11,7 +12,7 @@ struct director_look {
         struct beside *beside;
         void (*on_looked)(void *user, struct looked *l);
         void *user;
-        struct looked l; /* the thread's while it is busy */
+        struct looked l; /* Belongs to the worker thread while it is busy. */
 };
 
 static void read_all(struct looked *l)

@@ -1,5 +1,5 @@
-/* director_look.h - looks at ldirectord's files beside the loop, and reads them when one has changed: their disk may hang,
- * and heartbeats do not wait for it. */
+/* Checks a director's ldirectord files for changes, and reads them if one has changed. The work runs in a
+ * worker thread, so that a hung disk cannot delay heartbeats. */
 #pragma once
 
 #include "director/plan.h"
@@ -9,17 +9,19 @@
 struct director_look;
 
 struct looked {
-        struct plan files;  /* they alone: as they were given, and what was seen now */
-        bool read;          /* one has changed, or it was asked for: */
-        struct plan plan;   /* plan_put_files() has made this of all, */
-        int error;          /* with this answer */
-        char why[PLAN_WHY]; /* and this one */
+        struct plan files; /* Only the list of files as passed in, with the result of the check. */
+        bool read;        /* The files were read, after a change or on request; the fields below are valid. */
+        struct plan plan; /* The plan that plan_put_files() built from all files. */
+        int error;        /* The return value of plan_put_files(). */
+        char why[PLAN_WHY]; /* The error message of plan_put_files(). */
 };
 
-/* `on_looked` may take the plan. 0 or a negative errno. */
+/* Starts the worker thread. `on_looked` runs in the event loop, and may take ownership of the plan. Returns 0
+ * or a negative errno. */
 int director_look_new(uv_loop_t *loop, void (*on_looked)(void *user, struct looked *l), void *user,
                       struct director_look **ret_look);
-/* Waits for nothing. */
+/* Frees the worker without waiting for a check in progress. */
 void director_look_free(struct director_look *look);
-/* `read`: also when nothing has changed. Does nothing while it looks already. */
+/* Starts a check, unless one is already in progress. With `read`, the files are read even if none has
+ * changed. */
 void director_look_at(struct director_look *look, const struct plan_file *file, size_t count, bool read);

@@ -1,3 +1,5 @@
+/* Holds the groups of this node, passes haven-core's commands on to them (group.h), and applies configuration
+ * reloads. */
 #include "resource/engine.h"
 
 #include "base/log.h"
@@ -21,12 +23,12 @@
 struct engine {
         struct resource_world world;
         size_t group_count;
-        struct group_run *group[GROUPS_MAX]; /* indices of the present configuration */
-        bool making;                         /* groups are being made: nothing can be reported yet */
-        struct loop_timer *made;             /* what was found out while making them is reported from here */
-        instant notes_due;                   /* for group_run_refresh_note() */
+        struct group_run *group[GROUPS_MAX]; /* Indexed like the groups of the current configuration. */
+        bool making;                         /* Groups are being created, so reports are suppressed. */
+        struct loop_timer *made; /* Reports the ineligibility that was detected during `making`. */
+        instant notes_due;       /* When group_run_refresh_note() is due next. */
         struct prerequisites *check_users;
-        bool maintenance; /* of the whole cluster */
+        bool maintenance; /* Maintenance of the whole cluster. */
         struct engine_maintenance wanted[GROUPS_MAX];
 };
 
@@ -267,7 +269,8 @@ static struct group_run *take_named(struct group_run **old, size_t count, const 
         return NULL;
 }
 
-/* Makes the groups that are new; then nothing can fail as a whole any more. */
+/* Creates the groups that are new in `config`, and lists all groups in `ret_list` in the new order. If this
+ * fails, the engine is unchanged. After it has succeeded, the reload can fail only for individual groups. */
 static int make_new_groups(struct engine *e, const struct config *config, struct group_run **old,
                            struct group_run **ret_list, bool *ret_fresh)
 {
@@ -385,8 +388,9 @@ size_t engine_resource_count(const struct engine *e, int group)
                                         : group_run_count(g);
 }
 
-/* Some know more than their last event: by whom an address is verified, who else has it, what keeps clients from a
- * director's servers. */
+/* Returns the detail text for the status of a resource. Some types have more to show than their last event,
+ * such as which host has verified an address or conflicts with it, or why clients cannot reach a director's
+ * servers. */
 static const char *story(const struct resource *r)
 {
         struct address *a = resource_address(r);

@@ -1,4 +1,4 @@
-/* environment.c - what a started program finds in its environment. */
+/* Builds the environment of the programs that haven-core runs for a resource. */
 #include "resource/kind.h"
 
 #include "base/text.h"
@@ -14,7 +14,8 @@
 static bool add(char **env, size_t *n, const char *name, const char *format, ...)
         __attribute__((format(printf, 4, 5)));
 
-/* Appends, unless the resource's own environment says it already. */
+/* Appends a variable, unless the resource's own environment already sets it. Returns false if memory runs
+ * out. */
 static bool add(char **env, size_t *n, const char *name, const char *format, ...)
 {
         size_t length = strlen(name);

@@ -1,3 +1,5 @@
+/* Builds the parameters for haven-mount, and reads its output and progress, for the resource type
+ * `filesystem`. */
 #include "resource/filesystem.h"
 
 #include "base/file.h"
@@ -10,10 +12,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* --- what it is told --- */
+/* --- Parameters for haven-mount --- */
 
-/* Nodes whose mark on the file system means nothing any more: the brain has given us the group with proof
- * that nobody holds it, and they are not heard. This one, too: what it had before it died. */
+/* Lists the nodes whose in-use mark on the file system is stale. If the cluster has assigned the group with
+ * proof that no other node holds it (no `probe`), these are the offline nodes. The list also includes this
+ * node, whose mark can only date from before a crash. */
 static void name_gone(const struct program *p, char *text, size_t size)
 {
         const struct engine_setup *setup = &p->r.world->setup;
@@ -34,7 +37,8 @@ static void name_all(const struct program *p, char *text, size_t size)
                 used += text_format(text + used, size - used, "%s ", c->node[i].name);
 }
 
-/* By which right this node reserves the disk: what haven-mount makes a key of. */
+/* Formats the cluster, node and epoch under which this node reserves the disk. haven-mount derives the
+ * reservation key from them. */
 static void name_claim(const struct program *p, char *text, size_t size)
 {
         const struct engine_setup *setup = &p->r.world->setup;
@@ -46,7 +50,8 @@ static void name_claim(const struct program *p, char *text, size_t size)
                 text_format(text, size, "claim=");
 }
 
-/* Who may write what it has mounted as soon as the disk lets it. */
+/* Names a node that might still have the file system mounted from an earlier epoch, and could write to it as
+ * soon as the disk permits. */
 static void name_owing(const struct program *p, char *text, size_t size)
 {
         const struct engine_setup *setup = &p->r.world->setup;
@@ -55,7 +60,7 @@ static void name_owing(const struct program *p, char *text, size_t size)
         text_format(text, size, "owing=%s", node < 0 ? "" : setup->config->node[node].name);
 }
 
-/* A word a line. NULL: no memory. */
+/* Formats the key command with one argument per line. Returns NULL if memory runs out. */
 static char *key_command(const struct config_resource *c)
 {
         size_t size = sizeof("keycommand="), used;
@@ -71,7 +76,7 @@ static char *key_command(const struct config_resource *c)
         return text;
 }
 
-/* The mount points of all other groups, one per line. NULL: no memory. */
+/* Formats the mount points of all other groups, one per line. Returns NULL if memory runs out. */
 static char *managed_mount_points(const struct program *p)
 {
         const struct config *c = p->r.world->setup.config;
@@ -162,9 +167,9 @@ bool filesystem_is_written(struct program *p, uint64_t *written)
         return true;
 }
 
-/* --- what it says --- */
+/* --- Output of haven-mount --- */
 
-/* Calls `say` for what follows the mark on each line that begins with it. */
+/* Calls `say` with the rest of each output line that begins with `mark`. */
 static void each(struct program *p, const struct action_result *result, const char *mark,
                  void (*say)(struct program *p, const char *text))
 {

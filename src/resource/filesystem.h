@@ -1,18 +1,23 @@
-/* filesystem.h - what the kind `filesystem` has of its own: haven-mount (src/mount) is called as an agent is,
- * so ocf.c does the rest. */
+/* The parts that are specific to the resource type `filesystem`. haven-mount (src/mount) is called like an
+ * OCF agent, so ocf.c implements the rest. */
 #pragma once
 
 #include "agent/agent.h"
 #include "resource/program.h"
 
-/* NULL: no memory. The caller frees it with strings_free(). */
+/* Returns the environment for a call of haven-mount, or NULL if memory runs out. The caller frees it with
+ * strings_free(). */
 char **filesystem_environment(const struct program *p, const struct agent_call *call);
-/* Tells what it has done beside its task: before what came of it is said, which may be the end of `p`. */
+/* Logs the events ("haven-event:" lines) in the helper's output. Call this function before reporting the
+ * result of the action, because that report can free `p`. */
 void filesystem_tell(struct program *p, const struct action_result *result);
-/* Shows what guards the file system that it has mounted. */
+/* Sets the status text of a mounted file system to the helper's "haven-state:" line, which says how the file
+ * system is protected. */
 void filesystem_show(struct program *p, const struct action_result *result);
-/* Whether it is being checked, and how far that is, for `haven status`: it takes as long as it takes. */
+/* Returns true if fsck is running, and sets the status text to its progress. The check is not subject to the
+ * start timeout. */
 bool filesystem_is_checked(struct program *p);
-/* Whether its disk has taken more since `written` was set by this, which sets it anew. To unmount it is to write out what is in memory,
- * and that takes as long as it takes, too. */
+/* Returns true if the disk has been written to since the last call, and updates the sector count in
+ * `written`. Unmounting flushes cached data, and is not subject to the stop timeout while it makes
+ * progress. */
 bool filesystem_is_written(struct program *p, uint64_t *written);

@@ -1,3 +1,4 @@
+/* Calls access(2) for a program in a short-lived worker thread of haven-core. */
 #include "resource/find.h"
 
 #include "child/beside.h"

@@ -1,21 +1,22 @@
-/* find.h - whether a program is there and may be run, asked beside the loop: it may lie on the group's own disk, which may
- * hang. */
+/* Checks whether a program exists and is executable. The check runs in a worker thread, because the program
+ * might be on the group's own disk, which can hang. */
 #pragma once
 
 #include "base/instant.h"
 
 #include <uv.h>
 
-/* One that was there so shortly before its start is not looked for again. */
+/* A program that was found this recently is not checked again before its start. */
 #define FIND_FRESH span_s(2)
 
 struct find;
 
-/* `error`: 0, or what access(2) says, negative. Once. */
+/* Called once, in the event loop. `error` is 0, or the negative errno from access(2). */
 typedef void find_done_fn(void *user, int error);
 
-/* 0 or a negative errno. */
+/* Starts the check. Returns 0 or a negative errno. */
 int find_program(uv_loop_t *loop, const char *path, find_done_fn *on_done, void *user,
                  struct find **ret_find);
-/* Waits for nothing; never from inside on_done(), which ends it by itself. */
+/* Cancels the check without waiting. Must not be called during or after `on_done`, because a finished check
+ * frees itself. */
 void find_free(struct find *f);

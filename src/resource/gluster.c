@@ -1,8 +1,10 @@
+/* Builds the parameters with which haven-core calls haven-gluster. */
 #include "resource/gluster.h"
 
 #include "base/text.h"
 
-#define PING_LEAST 2 /* seconds: it takes whole ones, and a busy machine is late by one */
+/* The minimum ping timeout. GlusterFS counts whole seconds, and a busy machine can be a second late. */
+#define PING_LEAST 2
 
 static void name_nodes(const struct program *p, char *text, size_t size)
 {
@@ -19,7 +21,7 @@ static void name_nodes(const struct program *p, char *text, size_t size)
         }
 }
 
-/* Its own, or where such things lie. */
+/* Formats the parameter `word` with the configured path `own`, or with the default PLACE/VOLUME. */
 static void name_path(const char *word, const char *own, const char *place, const char *volume, char *text,
                       size_t size)
 {

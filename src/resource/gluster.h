@@ -1,9 +1,10 @@
-/* gluster.h - what the kind `gluster` has of its own: haven-gluster (src/gluster) is called as an agent is, so ocf.c does
- * the rest. */
+/* The parts that are specific to the resource type `gluster`. haven-gluster (src/gluster) is called like an
+ * OCF agent, so ocf.c implements the rest. */
 #pragma once
 
 #include "agent/agent.h"
 #include "resource/program.h"
 
-/* NULL: no memory. The caller frees it with strings_free(). */
+/* Returns the environment for a call of haven-gluster, or NULL if memory runs out. The caller frees it with
+ * strings_free(). */
 char **gluster_environment(const struct program *p, const struct agent_call *call);

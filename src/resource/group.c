@@ -1,3 +1,5 @@
+/* The steps of a group's state machine: starting and stopping its resources in order, and recovering from
+ * failures. This code runs in haven-core's event loop. */
 #include "resource/group_inside.h"
 
 #include "base/log.h"
@@ -9,7 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define BACKOFF    span_s(1) /* before every restart in place but the first */
+#define BACKOFF    span_s(1) /* The delay before each restart in place except the first. */
 #define POLL       span_ms(50)
 #define LEASE_ENDS span_ms(50)
 
@@ -46,7 +48,7 @@ void group_report_note(struct group_run *g, enum resource_kind resource, const c
         g->on_report(g->user, g, ENGINE_NOTE, resource, text);
 }
 
-/* ---- asking about the list ---- */
+/* ---- Queries about the resource list ---- */
 
 bool group_is_rising(const struct group_run *g)
 {
@@ -59,7 +61,6 @@ static bool wanted(const struct group_run *g, const struct resource *r)
         return g->part == ENGINE_ALL || r->config.warm;
 }
 
-/* Whether going down has to do with it. `unknown`: also if nobody has looked. */
 bool group_must_stop(const struct resource *r, bool unknown)
 {
         switch (r->state) {
@@ -100,11 +101,12 @@ static bool is_lesser(const struct group_run *g)
         return false;
 }
 
-/* ---- one step ---- */
+/* ---- Steps ---- */
 
-/* Each returns true if it did something after which there may be more to do now. */
+/* Each step function returns true if it has made progress, so that another step should follow immediately. */
 
-/* Where many groups come or go at once, their addresses would hold the loop for longer than a lease. */
+/* Defers work on an address to the next loop iteration if src/takeover is pausing. When many groups move at
+ * once, their addresses would otherwise block the loop for longer than a lease. */
 static bool waits_for_others(struct group_run *g, const struct resource *r)
 {
         if (r->kind != &kind_address || !takeover_rests(g->world->setup.takeover))
@@ -135,15 +137,17 @@ bool group_stop_one(struct group_run *g, struct resource *r)
         return true;
 }
 
-/* While a database stops in good order its address stays: clients are told, and refused at once, where
- * without it they would wait for an answer. Not when the address has to be gone first. */
+/* Returns true for an address that stays up until the group's database has shut down. Clients then get an
+ * immediate error instead of waiting for a reply. The address does not stay if the lease is about to
+ * expire. */
 static bool stays_longest(const struct group_run *g, const struct resource *r)
 {
         return r->kind == &kind_address && g->resource[0]->kind->copies &&
                !instant_reached(instant_add(instant_now(), LEASE_ENDS), g->world->lease_end);
 }
 
-/* The last of those from `from` on that has to be stopped; with `exclusive`, not looking at warm ones. */
+/* Returns the next resource to stop among those from index `from` on, or NULL. With `exclusive`, warm
+ * resources are skipped. For `unknown`, see group_must_stop(). */
 static struct resource *last_to_stop(const struct group_run *g, size_t from, bool unknown, bool exclusive)
 {
         struct resource *late = NULL;
@@ -166,12 +170,12 @@ static void become_up(struct group_run *g)
         group_set_state(g, GROUP_UP);
         g->whole = g->part == ENGINE_ALL;
         g->owed = ENGINE_RESTARTED;
-        g->probe = false; /* from here on it is ours, and a restart asks nobody */
+        g->probe = false; /* The addresses are now held here, so a restart needs no probe. */
         group_report(g, owed, owed == ENGINE_RESTARTED ? g->why : "");
 }
 
-/* Whether the resources after `r` have to be stopped before it is started, as after any other failure. The status of a
- * script without health checks is not reliable enough for that. */
+/* Returns true if the resources after `r` must be stopped before `r` is started, as after any other failure.
+ * The status of a script without health checks is not reliable enough for that. */
 static bool is_missed(const struct resource *r)
 {
         enum resource_kind kind = r->config.kind;
@@ -217,7 +221,8 @@ static bool step_looking(struct group_run *g)
 
 static void give_up(struct group_run *g);
 
-/* Before a group that is on its way up stops or starts anything else. Like group_leaving_step(). */
+/* Does the work of a pending reload before a starting group does anything else. Returns like
+ * group_leaving_step(). */
 static bool reload_step(struct group_run *g, bool *ret_more)
 {
         if (!group_waits_for_dependents(g)) {
@@ -232,8 +237,8 @@ static bool reload_step(struct group_run *g, bool *ret_more)
         return true;
 }
 
-/* A second failure during a recovery can extend the recovery to a resource in maintenance. The recovery then ends as soon as no
- * action is in progress. Like group_leaving_step(). */
+/* Ends a recovery that a second failure has extended to a resource in maintenance, as soon as no action is in
+ * progress. Returns like group_leaving_step(). */
 static bool suspend_recovery(struct group_run *g, size_t from, bool *ret_more)
 {
         if (!g->recovering || g->reloading || group_in_maintenance(g) || !group_defers_recovery(g, from))
@@ -281,7 +286,7 @@ static bool step_starting(struct group_run *g)
                 return true;
         }
         if (g->part == ENGINE_WARM && group_waits_for_other_node(g, NULL)) {
-                group_poll(g); /* the old owner keeps serving until this node reports that it is ready */
+                group_poll(g); /* The old owner keeps serving until this node reports that it is ready. */
                 return false;
         }
         if (g->part == ENGINE_WARM && group_catches_up(g))
@@ -302,8 +307,8 @@ void group_on_pause(void *user)
         group_step(g);
 }
 
-/* An address that is up stays while what stands before it is mended: taken away it would help nobody, and the
- * neighbours would have to learn it anew. */
+/* Returns the next resource to stop for a recovery, or NULL. A started address stays up, because removing it
+ * would not help, and other hosts would have to learn it again. */
 static struct resource *last_to_mend(const struct group_run *g)
 {
         for (size_t i = g->count; i > g->mend_from; i--) {
@@ -398,13 +403,13 @@ static bool step_once(struct group_run *g)
         case GROUP_UP:
         case GROUP_PAUSED:
         case GROUP_BROKEN:
-        case GROUP_STOP_FAILED: return false; /* these wait for something from outside */
+        case GROUP_STOP_FAILED: return false; /* These states wait for an external event. */
         }
         return false;
 }
 
-/* Goes on until it must wait. Resources answer and reports are acted upon from inside: these calls only leave
- * a mark, and the outermost goes round again. */
+/* Resource events and report callbacks can call this function recursively. A nested call only sets
+ * `step_again`, and the outermost call does the work. */
 void group_step(struct group_run *g)
 {
         g->step_again = true;
@@ -420,9 +425,9 @@ void group_step(struct group_run *g)
         group_publish_note(g);
 }
 
-/* ---- what breaks ---- */
+/* ---- Failures ---- */
 
-/* Takes one restart of the budget. */
+/* Uses up one restart of the `restart` limit. Returns false if none is left. */
 static bool restart_allowed(struct group_run *g)
 {
         instant now = instant_now();
@@ -450,7 +455,8 @@ static void give_up(struct group_run *g)
         group_report(g, ENGINE_FAILED, g->why);
 }
 
-/* Going down from `from` on, and up again if the budget allows. `why` is in g->why. */
+/* Restarts the resources from index `from` on, or gives up if the failure is `hopeless` or no restart is
+ * left. The reason must be in g->why. */
 static void mend(struct group_run *g, size_t from, bool hopeless)
 {
         char text[sizeof(g->why) + 96], window[SPAN_TEXT];
@@ -480,7 +486,7 @@ static void on_broken(struct group_run *g, struct resource *r, bool hopeless)
         g->intact = false;
         for (size_t k = 0; k < g->leaving_count; k++)
                 if (g->leaving[k].resource == r)
-                        return; /* a reload is about to stop it anyway */
+                        return; /* A reload is about to stop this resource anyway. */
         if (g->state == GROUP_UP && group_defers_recovery(g, i)) {
                 char said[sizeof(g->why) + 64];
                 text_format(said, sizeof(said), "%s; not recovering it during maintenance", g->why);
@@ -491,22 +497,23 @@ static void on_broken(struct group_run *g, struct resource *r, bool hopeless)
         case GROUP_STARTING:
         case GROUP_UP: mend(g, i, hopeless); break;
         case GROUP_MENDING:
-        case GROUP_PAUSED: /* one more on the way down: part of the same mending */
+        case GROUP_PAUSED: /* A further failure becomes part of the same recovery. */
                 if (i < g->mend_from)
                         g->mend_from = i;
                 group_set_state(g, GROUP_MENDING);
                 break;
-        case GROUP_LOOKING: /* found and lost again: started with what is missing */
+        case GROUP_LOOKING: /* The resource is started with the other missing ones. */
         case GROUP_UNDOING:
         case GROUP_STOPPING:
         case GROUP_BROKEN:
-        case GROUP_STOP_FAILED: /* it is on its way down, or waits for that */
+        case GROUP_STOP_FAILED: /* The group is stopping, or waiting to be stopped. */
         case GROUP_PROBING:
-        case GROUP_IDLE: break; /* its resources are stopped or unknown: cannot break */
+        case GROUP_IDLE: break; /* Stopped or unknown resources cannot fail. */
         }
 }
 
-/* A copy that was written, or was to be. Nothing here can mend that: its epoch is over (K5). */
+/* Handles a database that has stopped being the primary, or has failed to become it. A restart in place is
+ * impossible, because its epoch has ended (K5). */
 static void on_ended(struct group_run *g)
 {
         char said[sizeof(g->why) + 64];
@@ -530,7 +537,7 @@ static void on_ended(struct group_run *g)
         case GROUP_UNDOING:
         case GROUP_STOPPING:
         case GROUP_BROKEN:
-        case GROUP_STOP_FAILED: /* it is on its way down, or waits for that */
+        case GROUP_STOP_FAILED: /* The group is stopping, or waiting to be stopped. */
         case GROUP_PROBING:
         case GROUP_IDLE: break;
         }
@@ -547,7 +554,7 @@ static void on_stop_failed(struct group_run *g, const struct resource *r, const 
                     text, undoing ? " (reason for the stop: " : "", undoing ? g->why : "",
                     undoing ? ")" : "");
         if (g->state == GROUP_IDLE ||
-            g->state == GROUP_PROBING) { /* a stray: the group was not ordered here */
+            g->state == GROUP_PROBING) { /* A stray resource; the group is not assigned here. */
                 group_on_stray_stuck(g);
                 group_report_note(g, r->config.kind, said);
                 return;
@@ -558,7 +565,7 @@ static void on_stop_failed(struct group_run *g, const struct resource *r, const 
         group_report(g, ENGINE_STOP_FAILED, said);
 }
 
-/* Whether the text continues a sentence whose subject is the resource. */
+/* Returns true if the text continues a sentence whose subject is the resource. */
 static bool starts_with_verb(const char *text)
 {
         static const char *const verbs[] = {"applied ",       "becomes ",      "can ", "cannot be ",
@@ -572,7 +579,8 @@ static bool starts_with_verb(const char *text)
         return false;
 }
 
-/* A colon separates the name of the resource from a text that stands alone, as all notes of these types do. */
+/* Returns the separator between the name of the resource and `text`. A colon precedes a message that stands
+ * alone, as all notes of the listed types do. */
 static const char *separator(const struct resource *r, enum resource_event event, const char *text)
 {
         enum resource_kind kind = r->config.kind;
@@ -638,14 +646,16 @@ void group_on_resource(void *user, struct resource *r, enum resource_event event
         case RESOURCE_EV_COPY:
                 group_report(g, ENGINE_COPY, "");
                 if (g->part != ENGINE_WARM ||
-                    g->state != GROUP_STARTING) /* otherwise it may have caught up */
+                    /* Otherwise step, because the replica might have caught up. */
+                    g->state != GROUP_STARTING)
                         return;
                 break;
         }
         group_step(g);
 }
 
-/* The addresses are not the service: what is restarted begins with the first that is none. */
+/* Restarting addresses cannot repair a service, so the restart begins with the first resource that is not an
+ * address. */
 void group_run_check_failed(struct group_run *g, const char *text)
 {
         size_t i = 0;
@@ -654,7 +664,7 @@ void group_run_check_failed(struct group_run *g, const char *text)
                 return;
         g->intact = false;
         if (g->state != GROUP_UP || !g->whole || group_is_migrating(g))
-                return; /* it is being mended, moved or stopped already */
+                return; /* The group is already being recovered, moved or stopped. */
         while (i < g->count && g->resource[i]->config.kind == RESOURCE_ADDRESS)
                 i++;
         text_copy(g->why, sizeof(g->why), text);

@@ -1,21 +1,24 @@
-/* group.h - one group on this node: an ordered list of resources and where it stands between down and up.
+/* The state machine of one group on this node, which starts, recovers and stops the group's ordered list of
+ * resources. engine.c is the main caller. A function without a comment implements the engine function of the
+ * same name (engine.h) for one group.
  *
- * Up: in the order of the file. Down: in reverse, what is exclusive first and the warm part after it. Broken:
- * from the broken resource on down, then up again, as often as `restart` allows. A resource that cannot be
- * stopped blocks the group until a later stop works. */
+ * Resources start in the order of the configuration file. They stop in reverse order, the exclusive ones
+ * first and then the warm part. After a failure, the failed resource and those after it are stopped and
+ * started again, as often as the `restart` setting allows. A resource that cannot be stopped blocks the group
+ * until a later stop succeeds. */
 #pragma once
 
 #include "resource/kind.h"
 
 struct group_run;
 
-/* `resource` is as in struct engine_report. */
+/* Receives the group's reports. `resource` has the same meaning as in struct engine_report. */
 typedef void group_report_fn(void *user, struct group_run *g, enum engine_report_kind kind,
                              enum resource_kind resource, const char *text);
 
 int group_run_new(struct resource_world *world, const struct config_group *config, group_report_fn *on_report,
                   void *user, struct group_run **ret_group);
-/* What runs goes on running. Not from inside a report. */
+/* Frees the group, and leaves its resources running. Must not be called from a report callback. */
 void group_run_free(struct group_run *g);
 
 void group_run_start(struct group_run *g, struct engine_epoch epoch, enum engine_part part, bool probe);
@@ -25,21 +28,22 @@ bool group_run_restarting(const struct group_run *g);
 void group_run_check_failed(struct group_run *g, const char *text);
 void group_run_lease(struct group_run *g);
 void group_run_lapse(struct group_run *g);
-/* Begins what may begin before the start itself. */
+/* Begins the work that can precede the start, such as duplicate address probes. */
 void group_run_ask(struct group_run *g);
 void group_run_ask_no_more(struct group_run *g);
-/* Applies the maintenance that is now in effect. Returns whether it has changed. */
+/* Applies the maintenance settings that are now in effect. Returns true if they have changed. */
 bool group_run_maintenance(struct group_run *g, struct engine_maintenance now);
 bool group_run_has_maintenance(const struct group_run *g);
-/* Marks the resources that are in maintenance; needed again after a reload. */
+/* Marks the resources that are in maintenance. This must be repeated after a reload. */
 void group_run_mark_maintenance(struct group_run *g);
-/* Whether a reload must not change the resources of the group because of maintenance. */
+/* Returns true if a reload must not change the resources of the group because of maintenance. */
 bool group_run_maintenance_forbids_change(const struct group_run *g);
-/* An administrator may now move the resources, or the group has left: having run here no longer proves anything. */
+/* Clears `ran_here` of all resources. Once an operator is free to move resources, or the group has left this
+ * node, having run here no longer proves that a resource is not running elsewhere. */
 void group_run_forget_probes(struct group_run *g);
-/* Maintenance is over: probes the resources and recovers those that failed. */
+/* Probes the resources at the end of maintenance, and recovers those that have failed. */
 void group_run_resume(struct group_run *g);
-/* Brings up to date what other nodes know about instances of the group on this node (group_probe.c). To be called
+/* Updates the note that tells other nodes about instances of the group on this node (group_probe.c). Call it
  * periodically, and when maintenance begins. */
 void group_run_refresh_note(struct group_run *g);
 void group_run_announce(struct group_run *g);
@@ -47,34 +51,36 @@ void group_run_ready(struct group_run *g, bool ready, bool held);
 void group_run_withdraw(struct group_run *g);
 void group_run_follow(struct group_run *g, int owner, struct engine_epoch epoch, bool planned);
 void group_run_copies(struct group_run *g, const struct cluster_copies *wish, bool rests);
-/* Takes over a new generation of its configuration; what differs is replaced in place, and what follows it is
- * restarted (group_reload.c). 0, or a negative errno: then nothing has changed. */
+/* Applies a reloaded configuration. Changed resources are replaced in place, and the resources after them are
+ * restarted (group_reload.c). Returns 0, or a negative errno if nothing was changed because of an error. */
 int group_run_reload(struct group_run *g, const struct config_group *config);
 
-/* As engine_migrate() and engine_forbid_start(). */
+/* See engine_migrate() and engine_forbid_start(). */
 void group_run_migrate(struct group_run *g, struct engine_epoch epoch, enum engine_migration_step step,
                        const char *peer);
 void group_run_forbid_start(struct group_run *g, bool forbidden);
-/* The state that the status shows for a resource that is being migrated, or NULL. */
+/* Returns the state that the status shows for a resource that is being migrated, or NULL. */
 const char *group_run_migration_state(const struct group_run *g);
 
-/* As engine_restart(). */
+/* See engine_restart(). */
 const char *group_run_restart(struct group_run *g, size_t index);
 
-/* Whether a reload from `a` to `b` would start or stop a resource. */
+/* Returns true if a reload from `a` to `b` would start or stop a resource. */
 bool group_resources_differ(const struct config_group *a, const struct config_group *b);
-/* Whether the group runs here while another node has an instance that would keep changed resources from starting. */
+/* Returns true if the group runs here while another node has an instance that would keep changed resources
+ * from starting. Writes the reason to `text`. */
 bool group_run_refuses_change(const struct group_run *g, char *text, size_t size);
 
 bool group_run_is_stopping(const struct group_run *g);
 const char *group_run_name(const struct group_run *g);
 struct engine_epoch group_run_epoch(const struct group_run *g);
-/* Whether a reload has not been applied yet, so that the resources are still those of an earlier configuration. */
+/* Returns true if a reload has not been applied yet, so that the resources are still those of an earlier
+ * configuration. */
 bool group_run_is_outdated(const struct group_run *g);
-/* Whether the resource runs, or may run, although the group is not on this node. */
+/* Returns true if the resource is running, or might be running, although the group is not on this node. */
 bool group_run_is_stray(const struct group_run *g, const struct resource *r);
 size_t group_run_count(const struct group_run *g);
 const struct resource *group_run_resource(const struct group_run *g, size_t i);
-/* Whether no resource of the named group is running, starting or stopping on this node. */
+/* Returns true if no resource of the named group is running, starting or stopping on this node. */
 bool group_is_idle(const struct resource_world *world, const char *name);
 void group_run_problems(struct group_run *g, const struct problem_sink *to);

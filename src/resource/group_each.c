@@ -1,4 +1,4 @@
-/* What all resources of a group are told alike, and what is asked of a group. */
+/* The group operations that are simply passed on to each resource, and queries about a group. */
 #include "resource/group_inside.h"
 
 static void lease(struct resource *r)
@@ -54,7 +54,8 @@ void group_run_announce(struct group_run *g)
                         g->resource[i]->kind->announce(g->resource[i]);
 }
 
-/* Said with each heartbeat, to a thousand addresses too. */
+/* This function runs at every heartbeat, and a group can have a thousand addresses. `never_ready` skips the
+ * loop if no resource needs the call. */
 void group_run_ready(struct group_run *g, bool ready, bool held)
 {
         if (g->never_ready)
@@ -92,7 +93,8 @@ bool group_catches_up(struct group_run *g)
         return any;
 }
 
-/* Something that starts after the group's copy is being stopped. */
+/* Returns true if a resource other than the replicated data, and thus a user of that data, is being
+ * stopped. */
 static bool closes(const struct group_run *g)
 {
         for (size_t i = 0; i < g->count; i++)
@@ -104,7 +106,8 @@ static bool closes(const struct group_run *g)
 void group_run_copies(struct group_run *g, const struct cluster_copies *wish, bool rests)
 {
         if (!wish && group_in_maintenance(g))
-                return; /* a reload has taken this node out of the group; its replica stops after maintenance */
+                /* A reload has removed this node from the group; its replica stops after maintenance. */
+                return;
         for (size_t i = 0; i < g->count; i++)
                 if (g->resource[i]->kind->copies)
                         g->resource[i]->kind->copies(g->resource[i], wish, rests, closes(g));
@@ -112,7 +115,7 @@ void group_run_copies(struct group_run *g, const struct cluster_copies *wish, bo
 
 bool group_run_is_stopping(const struct group_run *g)
 {
-        if (g->stop_has_failed) /* the retries would prolong a shutdown forever */
+        if (g->stop_has_failed) /* Otherwise the retries would prolong a shutdown forever. */
                 return false;
         for (size_t i = 0; i < g->leaving_count; i++)
                 if (g->leaving[i].resource->state == RESOURCE_STOPPING)

@@ -1,11 +1,13 @@
-/* An OCF resource may run in an earlier resource of its group, its host: a container runs in the Docker daemon. Its agent
- * then fails whenever the host is not running. That error proves nothing. The proof that the resource is stopped is the
- * confirmed stop of its host, together with the administrator's statement (runs-in) that it cannot outlive the host. */
+/* Stops OCF resources that run inside an earlier resource of their group, their host. For example, a
+ * container runs in the Docker daemon. The agent of such a resource fails whenever the host is not running,
+ * and that error proves nothing. Instead, the resource counts as stopped if its host is confirmed stopped,
+ * because the setting `runs-in` declares that the resource cannot outlive the host. */
 #include "resource/group_inside.h"
 
 #include "config/judge_runs_in.h"
 
-/* During a reload, a resource of the same name may be another one than that in which `r` was started. */
+/* Returns the host of `r`, or NULL. During a reload, the old resources take precedence, because `r` was not
+ * started in a new resource of the same name. */
 static struct resource *host_of(const struct group_run *g, const struct resource *r)
 {
         for (size_t i = 0; i < g->leaving_count; i++)
@@ -31,7 +33,8 @@ bool group_host_step(struct group_run *g, struct resource *r, bool *ret_more)
                 *ret_more = true;
                 return true;
         }
-        /* The agent gets the first chance to stop a resource whose host has failed, but may still answer. */
+        /* If the host has failed but might still respond, the agent tries to stop the resource first. The
+         * host is stopped only after that attempt has failed. */
         if (host->state == RESOURCE_FAILED && r->state == RESOURCE_STOP_FAILED) {
                 *ret_more = group_stop_one(g, host);
                 return true;

@@ -1,4 +1,4 @@
-/* Creating and freeing a group. */
+/* Creates and frees the runtime state of a group, and applies its restart limit. */
 #include "resource/group_inside.h"
 
 #include "base/text.h"

@@ -1,4 +1,5 @@
-/* Which resources of a group are in maintenance, and which recovery has to wait for its end. */
+/* Determines which resources of a group are in maintenance, and which recoveries must wait until maintenance
+ * ends. */
 #include "resource/group_inside.h"
 
 #include "base/text.h"
@@ -32,7 +33,8 @@ bool group_run_maintenance(struct group_run *g, struct engine_maintenance now)
         return true;
 }
 
-/* Recovery restarts all later resources too. And while the resource in maintenance is down, those after it cannot work. */
+/* A recovery restarts all later resources too, so it waits if one of them is in maintenance. It also waits
+ * while an earlier resource in maintenance is down, because the resources after that one cannot work. */
 bool group_defers_recovery(const struct group_run *g, size_t from)
 {
         for (size_t i = 0; g->maintenance.resource && i < g->count; i++)
@@ -46,7 +48,8 @@ bool group_run_has_maintenance(const struct group_run *g)
         return group_defers_recovery(g, 0);
 }
 
-/* A reload starts and stops nothing in a group that is not here, unless the group has a replica on this node. */
+/* A reload starts and stops nothing in a group that is not running here, unless the group has a replica on
+ * this node. */
 bool group_run_maintenance_forbids_change(const struct group_run *g)
 {
         bool active = g->state != GROUP_IDLE;

@@ -1,8 +1,8 @@
-/* Live migration of a group's only resource, with the OCF actions migrate_to and migrate_from. The cluster state machine
- * decides when each step runs (src/cluster/migration.c).
+/* Live migration of a group's only resource, with the OCF actions migrate_to and migrate_from. The cluster
+ * state machine decides when each step runs (src/cluster/migration.c).
  *
- * While the resource may be on either node, its state is RESOURCE_UNKNOWN. It is then not monitored, and a stop of the group
- * really stops it. */
+ * While the resource might be on either node, its state is RESOURCE_UNKNOWN. It is then not monitored, but
+ * stopping the group does run its stop action. */
 #include "resource/group_inside.h"
 
 #include "agent/agent.h"
@@ -19,23 +19,23 @@
 
 enum stage {
         STAGE_IDLE,
-        STAGE_QUEUED,  /* the step waits for the end of a health check */
-        STAGE_RUNNING, /* the agent is running */
-        STAGE_KILLING, /* migrate_to has failed, and its remaining processes are being killed */
-        STAGE_PROBING, /* then the agent is asked whether the resource is still here */
+        STAGE_QUEUED,  /* The step waits for a health check to finish. */
+        STAGE_RUNNING, /* The agent is running. */
+        STAGE_KILLING, /* migrate_to has failed, and its remaining processes are being killed. */
+        STAGE_PROBING, /* After the kill, the agent checks whether the resource is still here. */
 };
 
 struct group_migration {
         struct group_run *group;
         enum engine_migration_step step;
         enum stage stage;
-        bool active;  /* the resource is in transit */
-        bool arrived; /* migrate_from has succeeded */
+        bool active;  /* The resource is in transit. */
+        bool arrived; /* migrate_from has succeeded. */
         bool aborted;
         struct action *action;
         struct loop_timer *timer;
         instant kill_deadline;
-        instant end_expected; /* by then, the actions on both nodes have ended or timed out */
+        instant end_expected; /* By this time, the actions on both nodes have ended or timed out. */
         char peer[NAME_SIZE];
         char failure[PROGRAM_TEXT + 128];
 };
@@ -44,13 +44,14 @@ static const char *const verbs[] = {[ENGINE_MIGRATE_PREPARE] = "validate-all",
                                     [ENGINE_MIGRATE_TO] = "migrate_to",
                                     [ENGINE_MIGRATE_FROM] = "migrate_from"};
 
-/* NULL if a reload has made the group unsuitable. */
+/* Returns the group's only resource, or NULL if a reload has made the group unsuitable for migration. */
 static struct program *program_of(const struct group_run *g)
 {
         return g->count == 1 && g->resource[0]->kind == &kind_ocf ? (struct program *)g->resource[0] : NULL;
 }
 
-/* migrate_to has a cgroup below the resource's, so that it can be killed alone, even by the next haven-core. */
+/* Returns the cgroup for migrate_to. It lies below the resource's cgroup, so that the action can be killed
+ * separately, even by the next haven-core. */
 static const char *sender_cgroup(const struct program *p, char path[static CGROUP_PATH])
 {
         path[0] = '\0';
@@ -102,7 +103,7 @@ static void on_done(void *user, const struct action_result *result)
         if (p)
                 resource_cgroup_remove(sender_cgroup(p, path));
         if (!m->active || !p) {
-                group_step(m->group); /* a stop has waited for this */
+                group_step(m->group); /* A stop might be waiting for this action. */
         } else if (action_succeeded(result) || optional) {
                 resource_set_seen(&p->r, true);
                 m->arrived = m->step == ENGINE_MIGRATE_FROM;
@@ -124,7 +125,8 @@ static int run_agent(struct group_migration *m, struct program *p)
         bool sends = is_source(m);
         struct config_resource config = p->r.config;
 
-        config.check_level = 10; /* validate-all then examines this node, and not only the parameters */
+        /* At this level, validate-all examines the node, and not only the parameters. */
+        config.check_level = 10;
         text_format(source, sizeof(source), "OCF_RESKEY_CRM_meta_migrate_source=%s", sends ? self : m->peer);
         text_format(target, sizeof(target), "OCF_RESKEY_CRM_meta_migrate_target=%s", sends ? m->peer : self);
         const struct agent_call call = {.resource = &config,
@@ -167,7 +169,8 @@ static void begin_step(struct group_migration *m, struct program *p)
                 text_copy(m->failure, sizeof(m->failure), "haven-core was restarted during the migration");
                 if (p->cgroup[0])
                         kill_sender(m);
-                else /* the agent cannot be found, and might still complete the migration */
+                /* Without a cgroup, the agent cannot be found, and might still complete the migration. */
+                else
                         finish(m, ENGINE_MIGRATION_LOST);
                 return;
         }
@@ -234,7 +237,7 @@ void group_run_migrate(struct group_run *g, struct engine_epoch epoch, enum engi
                 return;
         }
         g->epoch = epoch;
-        if (step == ENGINE_MIGRATE_PREPARE) { /* an idle group would stop the arriving resource as a stray */
+        if (step == ENGINE_MIGRATE_PREPARE) { /* An idle group would stop the arriving resource as a stray. */
                 g->part = ENGINE_WARM;
                 group_set_state(g, GROUP_UP);
         }
@@ -278,7 +281,8 @@ bool group_migration_completes(struct group_run *g)
                 group_run_adopt(g, g->epoch);
                 return true;
         }
-        /* An incomplete instance may answer the agent's probe like a working one. */
+        /* Stop the resource before starting it, because an incomplete instance might answer the agent's probe
+         * like a working one. */
         for (size_t i = 0; i < g->count; i++)
                 g->resource[i]->unclear = true;
         g->whole = false;

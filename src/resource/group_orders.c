@@ -1,4 +1,4 @@
-/* Starting, stopping and adopting a group at the request of the cluster state machine. */
+/* Starts, stops and adopts a group at the request of the cluster state machine. */
 #include "resource/group_inside.h"
 
 void group_run_start(struct group_run *g, struct engine_epoch epoch, enum engine_part part, bool probe)
@@ -7,7 +7,7 @@ void group_run_start(struct group_run *g, struct engine_epoch epoch, enum engine
         if (part == ENGINE_WARM && g->part == ENGINE_ALL && (group_is_rising(g) || g->state == GROUP_UP)) {
                 if (g->state == GROUP_UP)
                         group_report(g, ENGINE_WARMED, "the whole group is already running");
-                return; /* it is on its way to more than that */
+                return; /* The whole group is already up or starting. */
         }
         g->part = part;
         g->probe = probe;
@@ -26,7 +26,7 @@ void group_run_start(struct group_run *g, struct engine_epoch epoch, enum engine
                 g->whole = false;
                 group_set_state(g, GROUP_STARTING);
                 break;
-        case GROUP_BROKEN: /* a fresh try, with a fresh budget */
+        case GROUP_BROKEN: /* Try again, with the restart count reset. */
                 g->whole = false;
                 g->restart_count = 0;
                 g->mend_from = 0;
@@ -37,8 +37,8 @@ void group_run_start(struct group_run *g, struct engine_epoch epoch, enum engine
         case GROUP_LOOKING:
         case GROUP_STARTING:
         case GROUP_MENDING:
-        case GROUP_PAUSED: break; /* on its way up; now to the new goal */
-        case GROUP_STOP_FAILED:   /* what could not be stopped must be, before it may start */
+        case GROUP_PAUSED: break; /* The start in progress continues with the new `part`. */
+        case GROUP_STOP_FAILED:   /* The failed stop must succeed before the group may start. */
                 g->released = false;
                 group_set_state(g, GROUP_STOPPING);
                 g->again = true;
@@ -72,7 +72,7 @@ void group_run_adopt(struct group_run *g, struct engine_epoch epoch)
         g->owed = ENGINE_STARTED;
         g->whole = true;
         group_set_state(g, GROUP_LOOKING);
-        g->stepping = true; /* all are asked before the first answer counts */
+        g->stepping = true; /* Start all probes before acting on the first result. */
         for (size_t i = 0; i < g->count; i++) {
                 g->resource[i]->epoch = epoch;
                 resource_look(g->resource[i], false);

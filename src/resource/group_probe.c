@@ -1,16 +1,18 @@
-/* Resources that run on a node that does not have their group, because an administrator has started them there.
+/* Handles stray resources, which run on a node that does not own their group because an operator has started
+ * them there.
  *
- * When maintenance ends, every node probes the groups that it does not run and stops what it finds. The node that runs a
- * group must not start a resource before that. A node therefore publishes a note (struct engine_notes) as long as the
- * group may be running on it:
+ * When maintenance ends, every node probes the groups that it does not run, and stops the resources that it
+ * finds. The owner of a group must not start a resource before that. A node therefore publishes a note
+ * (struct engine_notes) for as long as the group might be running on it:
  *
  *     maintenance       maintenance is on, so a probe is due when it ends
  *     probe             the probe has not finished
  *     probe TYPE NAME   the probe has found this resource, which has not stopped yet
  *     stray TYPE NAME   this resource was started manually, and the data of the group is exclusive
  *
- * A node of an earlier release publishes nothing, so nobody waits for it. It does not erase notes either. Each note therefore
- * begins with the incarnation of its writer, and expires unless the next haven-core of that node publishes it again. */
+ * A node of an earlier release publishes no notes, so other nodes do not wait for it. It does not erase notes
+ * either. Each note therefore begins with the incarnation of its writer, and expires unless the next
+ * haven-core of that node publishes it again. */
 #include "resource/group_inside.h"
 
 #include "base/text.h"
@@ -19,18 +21,19 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define STRAYS_MAX   3          /* started again so often after a stop, it is no person who does it */
-#define STRAYS_FAR   span_s(60) /* apart from each other, they have nothing to do with each other */
-#define PROBE_AGAIN  span_s(10) /* after a failed stop */
-#define REPORT_AFTER span_s(5)  /* a shorter wait for another node is normal */
-#define REDISCOVER   span_s(5)  /* a new haven-core has noticed a manual mount by then */
-#define NOTE_EXPIRY  span_s(10) /* for a note of an earlier haven-core; longer than REDISCOVER */
+#define STRAYS_MAX   3          /* After this many stops, assume that a program restarts the resource. */
+#define STRAYS_FAR   span_s(60) /* Strays that are this far apart in time are unrelated. */
+#define PROBE_AGAIN  span_s(10) /* The delay before another probe after a failed stop. */
+#define REPORT_AFTER span_s(5)  /* A shorter wait for another node is normal. */
+#define REDISCOVER   span_s(5)  /* A new haven-core detects a manual mount within this time. */
+#define NOTE_EXPIRY  span_s(10) /* The lifetime of a note of an earlier haven-core; longer than REDISCOVER. */
 #define NOTE_NAME    (2 * NAME_SIZE + 16)
 #define NOTE_VALUE   160
 
-/* ---- probing ---- */
+/* ---- Probing ---- */
 
-/* The group's configuration if the group is exclusive and this node is in its list, or NULL. */
+/* Returns the group's configuration if the group runs on one node at a time and this node is in its list.
+ * Otherwise returns NULL. */
 static const struct config_group *own_config(const struct group_run *g)
 {
         const struct config *c = g->world->setup.config;
@@ -42,7 +45,7 @@ static const struct config_group *own_config(const struct group_run *g)
         return &c->group[i];
 }
 
-/* Two groups may list the same script. */
+/* Returns true if an active group has the same resource. For example, two groups can list the same script. */
 static bool belongs_to_running_group(const struct group_run *g, const struct resource *r)
 {
         for (const struct group_run *o = g->world->groups; o; o = o->next) {
@@ -55,8 +58,9 @@ static bool belongs_to_running_group(const struct group_run *g, const struct res
         return false;
 }
 
-/* The other types are started only by haven, or are supervised on every node all the time. A warm resource and a systemd
- * unit may run on a standby node unless the data of the group is exclusive. */
+/* Returns true if `r` must be probed on a standby node. The types that are not listed are started only by
+ * haven, or are supervised on every node all the time. A warm resource and a systemd unit may run on a
+ * standby node unless the data of the group is exclusive. */
 static bool is_probed(const struct group_run *g, const struct resource *r)
 {
         enum resource_kind kind = r->config.kind;
@@ -74,7 +78,7 @@ void group_probe(struct group_run *g)
         if (group_in_maintenance(g) && g->state == GROUP_IDLE)
                 return;
         group_set_state(g, GROUP_PROBING);
-        g->stepping = true; /* all are asked before the first answer counts */
+        g->stepping = true; /* Start all probes before acting on the first result. */
         for (size_t i = 0; i < g->count && g->state == GROUP_PROBING; i++) {
                 struct resource *r = g->resource[i];
                 bool busy = r->state == RESOURCE_LOOKING || r->state == RESOURCE_STARTED ||
@@ -113,7 +117,8 @@ void group_on_stray_stuck(struct group_run *g)
                 loop_timer_set(g->pause, PROBE_AGAIN);
 }
 
-/* What is exclusive in its data must not run twice: it is stopped again. What is not may be wanted, and is left alone. */
+/* Reports a stray resource. If the group's data is exclusive, the resource must not run twice and is stopped.
+ * Otherwise it might be running on purpose, and is left alone. */
 void group_on_stray(struct group_run *g, struct resource *r)
 {
         char text[sizeof(g->why) + 256];
@@ -129,10 +134,11 @@ void group_on_stray(struct group_run *g, struct resource *r)
                 group_report_note(g, r->config.kind, text);
         }
         if (g->state != GROUP_IDLE)
-                return; /* what is under way decides */
+                return; /* The operation in progress deals with the resource. */
         if (span_between(g->stray_at, now).us > STRAYS_FAR.us)
                 g->strays = 0;
-        bool mounted = r->config.kind == RESOURCE_FILESYSTEM; /* by a person, to look at it or to mend it */
+        /* An operator might be inspecting or repairing the file system. */
+        bool mounted = r->config.kind == RESOURCE_FILESYSTEM;
         bool stops = g->data && !group_in_maintenance(g) && g->strays < STRAYS_MAX && !mounted;
         if (mounted)
                 action = "; unmount it on this node, because writes from two nodes destroy the file system";
@@ -160,12 +166,13 @@ bool group_run_is_stray(const struct group_run *g, const struct resource *r)
                (g->state == GROUP_IDLE && r->state != RESOURCE_STOPPING && group_must_stop(r, false));
 }
 
-/* On the node that runs the group: an administrator may have stopped or started any resource. */
+/* Probes the resources on the node that runs the group. During maintenance, an operator might have stopped or
+ * started any of them. */
 static void probe_own(struct group_run *g)
 {
         bool was_stepping = g->stepping, routine = true;
 
-        g->stepping = true; /* all are asked before the first answer counts */
+        g->stepping = true; /* Start all probes before acting on the first result. */
         for (size_t i = 0; i < g->count && (g->state == GROUP_UP || g->state == GROUP_LOOKING); i++) {
                 struct resource *r = g->resource[i];
                 bool started = r->state == RESOURCE_STARTED;
@@ -173,7 +180,8 @@ static void probe_own(struct group_run *g)
                 if (g->part != ENGINE_ALL && !r->config.warm)
                         continue;
                 routine = routine && started;
-                r->ran_here = started && !r->kind->check_now; /* the other types are monitored continuously */
+                /* Types without `check_now` are monitored continuously. */
+                r->ran_here = started && !r->kind->check_now;
                 if (!started || unchecked) {
                         group_set_state(g, GROUP_LOOKING);
                         resource_look(r, false);
@@ -200,7 +208,7 @@ void group_run_resume(struct group_run *g)
                 group_probe(g);
 }
 
-/* ---- what other nodes know ---- */
+/* ---- Notes for other nodes ---- */
 
 static const char *note_name(const struct group_run *g, int node, char name[static NOTE_NAME])
 {
@@ -208,7 +216,8 @@ static const char *note_name(const struct group_run *g, int node, char name[stat
         return name;
 }
 
-/* The node's note without its incarnation, or NULL. `ret_outdated`: another haven-core has written it. */
+/* Returns a node's note without the leading incarnation, or NULL. Sets `*ret_outdated` if an earlier
+ * haven-core of that node wrote the note. */
 static const char *note_of(const struct group_run *g, int node, bool *ret_outdated)
 {
         const struct engine_setup *s = &g->world->setup;
@@ -222,7 +231,8 @@ static const char *note_of(const struct group_run *g, int node, bool *ret_outdat
         return rest + strspn(rest, " ");
 }
 
-/* What this node has to publish, or NULL. A named resource is the first one that may be running. */
+/* Returns the note that this node must publish, or NULL. A resource that the note names is the first one that
+ * might be running. */
 static const char *own_note(const struct group_run *g, char value[static NOTE_VALUE])
 {
         if ((g->state != GROUP_IDLE && g->state != GROUP_PROBING) || !own_config(g))
@@ -250,7 +260,7 @@ void group_publish_note(struct group_run *g)
         if (note)
                 text_format(text, sizeof(text), "%" PRIu32 " %s", s->notes->incarnation(s->user, s->self),
                             note);
-        if (s->notes && (note || g->noted)) /* a failure is repeated by group_run_refresh_note() */
+        if (s->notes && (note || g->noted)) /* If this fails, group_run_refresh_note() tries again. */
                 (void)s->notes->put(s->user, note_name(g, s->self, name), note ? text : NULL);
         g->noted = note != NULL;
 }
@@ -275,9 +285,10 @@ void group_run_refresh_note(struct group_run *g)
         }
         const char *note = note_of(g, s->self, &outdated);
         bool mount = note && outdated && strncmp(note, "stray filesystem ", 17) == 0;
-        bool probe = note && !g->noted && !mount; /* an earlier haven-core has not finished */
+        bool probe = note && !g->noted && !mount; /* An earlier haven-core did not finish its probe. */
 
-        /* a probe would unmount a manual mount, so that note stays until mounted.c has had time to confirm it */
+        /* A probe would unmount a manual mount, so keep that note until mounted.c has had time to confirm the
+         * mount. */
         if (note && (!mount || has_been_outdated(g, s->self, REDISCOVER)))
                 g->noted = true;
         if (probe && g->state == GROUP_IDLE)
@@ -285,7 +296,7 @@ void group_run_refresh_note(struct group_run *g)
         group_publish_note(g);
 }
 
-/* The note of another node, unless that node is offline or the note has expired. */
+/* Returns the note of another node, or NULL if there is none, the node is offline or the note has expired. */
 static const char *valid_note(const struct group_run *g, int node)
 {
         const struct engine_setup *s = &g->world->setup;
@@ -298,7 +309,8 @@ static const char *valid_note(const struct group_run *g, int node)
         return note;
 }
 
-/* The first resource that may be running on the node that wrote the note. Those after it may be running there, too. */
+/* Returns the index of the first resource that might be running on the node that wrote the note. Later
+ * resources might be running there too. */
 static size_t first_affected(const struct group_run *g, const char *note)
 {
         const char *named = strchr(note, ' ');
@@ -313,8 +325,9 @@ static size_t first_affected(const struct group_run *g, const char *note)
         return 0;
 }
 
-/* The resource that the note keeps from starting: `r`, any if `r` is NULL, or none. A restart of a resource that has just
- * been running here adds no instance. A switchover that began before maintenance does not wait for its end. */
+/* Returns the resource that the note prevents from starting, or NULL. Only `r` is considered, unless `r` is
+ * NULL. A resource that has just been running here is not blocked, because restarting it adds no instance. A
+ * switchover that began before maintenance does not wait for maintenance to end. */
 static struct resource *blocked_by(const struct group_run *g, const char *note, const struct resource *r)
 {
         if (g->maintenance.group && strcmp(note, "maintenance") == 0 && !g->whole &&

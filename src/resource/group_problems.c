@@ -1,4 +1,4 @@
-/* Asks the resources of a group for their problems on this node. */
+/* Collects the problems of a group and its resources on this node. */
 #include "resource/group_inside.h"
 
 #include "base/text.h"

@@ -1,3 +1,6 @@
+/* Applies a reloaded configuration to one group, and implements `haven restart` for a resource. Both restart
+ * the affected resources in dependency order, including those of dependent groups on this node (groups that
+ * list this group in `after`). */
 #include "resource/group_inside.h"
 
 #include "base/log.h"
@@ -48,7 +51,8 @@ static void free_fresh(struct resource **list, const bool *fresh, size_t count)
                         resource_free(list[i]);
 }
 
-/* Makes or takes each resource of the new list; the old list is not touched. */
+/* Builds the new resource list in `ret_list`, reusing matching resources from `old` and creating the others.
+ * `ret_fresh` marks the created ones. The group's own list is not changed. */
 static int plan(struct group_run *g, const struct config_group *config, struct resource **old,
                 struct resource **ret_list, bool *ret_fresh)
 {
@@ -66,7 +70,7 @@ static int plan(struct group_run *g, const struct config_group *config, struct r
         return 0;
 }
 
-/* ---- the order within the group ---- */
+/* ---- Order within the group ---- */
 
 static size_t position(struct resource *const *list, size_t count, const struct resource *r)
 {
@@ -82,8 +86,8 @@ static bool is_address(const struct resource *r)
         return r->config.kind == RESOURCE_ADDRESS || r->config.kind == RESOURCE_REALSERVER;
 }
 
-/* Whether `later` has to be stopped while `earlier` stops or starts. An unchanged address stays up, as during recovery.
- * Databases, mirrors and directors do not bind to the addresses of their group. */
+/* Returns true if `later` has to be stopped while `earlier` stops or starts. An unchanged address stays up,
+ * as during recovery. Databases, mirrors and directors do not bind to the addresses of their group. */
 static bool depends_on(const struct resource *later, const struct resource *earlier)
 {
         enum resource_kind kind = later->config.kind;
@@ -94,8 +98,9 @@ static bool depends_on(const struct resource *later, const struct resource *earl
                (!resource_kind_is_copy(kind) && kind != RESOURCE_MIRROR && kind != RESOURCE_DIRECTOR);
 }
 
-/* Whether `list[i]`, which is unchanged, has to be restarted: a resource that it depends on has appeared before it, is no
- * longer before it, or is restarted itself. `restarts` is known up to `i`. */
+/* Returns true if the unchanged resource `list[i]` has to be restarted. That is the case if a resource on
+ * which it depends has been inserted before it, is no longer before it, or is itself restarted. `restarts`
+ * must be valid below index `i`. */
 static bool must_restart(const struct group_run *g, struct resource *const *list, size_t i,
                          const bool *restarts)
 {
@@ -111,8 +116,8 @@ static bool must_restart(const struct group_run *g, struct resource *const *list
         return false;
 }
 
-/* Replaces the list of resources, and queues in the old order those that have to stop. Returns whether anything but
- * addresses is affected. */
+/* Replaces the group's list of resources, and queues the ones that have to stop, in their old order. Returns
+ * true if any resource other than an address is affected. */
 static bool adopt_list(struct group_run *g, struct resource **list, const bool *fresh, size_t count)
 {
         bool restarts[RESOURCES_MAX] = {0}, disruptive = false;
@@ -157,13 +162,14 @@ bool group_leaving_step(struct group_run *g, bool *ret_more)
         g->stuck = false;
         if (!last.kept)
                 resource_drop(last.resource);
-        if (g->later) /* not now: it drops others, and one of them may have called us */
+        /* Defer the queued reload, because it can free a resource that is in the current call chain. */
+        if (g->later)
                 loop_timer_set_next(g->turn);
         *ret_more = true;
         return true;
 }
 
-/* ---- the order between the groups of this node ---- */
+/* ---- Order between the groups of this node ---- */
 
 static bool starts_after(const struct group_run *g, const struct group_run *first)
 {
@@ -195,7 +201,8 @@ static bool is_leaving(const struct group_run *g, const struct resource *r)
         return false;
 }
 
-/* Queues all running resources but the addresses. Those that are queued already come later in the group. */
+/* Queues all running resources except addresses for a restart. They are inserted before the resources that
+ * are already queued, which come later in the group. */
 static void queue_for_restart(struct group_run *g)
 {
         for (size_t i = g->count; i-- > 0;) {
@@ -213,7 +220,8 @@ static void leave_up(struct group_run *g)
         g->intact = true;
 }
 
-/* The groups that start after `g` may use its file systems, so those on this node are stopped first. */
+/* Marks `g` as reloading, and queues its dependent groups on this node for a restart. Those groups might use
+ * the file systems of `g`, so they must stop first. */
 static void begin_reloading(struct group_run *g)
 {
         g->reloading = true;
@@ -279,7 +287,8 @@ bool group_waits_for_dependents(struct group_run *g)
                 waits = true;
                 stuck = d->stuck || d->postponed ? d : stuck;
         }
-        if (!waits && g->postponed) { /* the other dependents have been started again meanwhile */
+        /* The other dependent groups have started again meanwhile, so stop them again. */
+        if (!waits && g->postponed) {
                 g->postponed = false;
                 begin_reloading(g);
                 return true;
@@ -304,7 +313,7 @@ bool group_waits_for_prerequisite(const struct group_run *g)
         return false;
 }
 
-/* ---- `haven restart`, which keeps the same order ---- */
+/* ---- `haven restart`, which uses the same order ---- */
 
 const char *group_run_restart(struct group_run *g, size_t index)
 {
@@ -325,9 +334,8 @@ const char *group_run_restart(struct group_run *g, size_t index)
         return NULL;
 }
 
-/* ---- applying a reload ---- */
+/* ---- Applying a reload ---- */
 
-/* RESOURCE_KINDS stands for any type. */
 static bool has_lesser(const struct group_run *g)
 {
         for (size_t i = 0; i < g->count; i++)
@@ -336,6 +344,7 @@ static bool has_lesser(const struct group_run *g)
         return false;
 }
 
+/* Returns true if a resource of type `kind` makes this node ineligible. RESOURCE_KINDS matches any type. */
 static bool has_unfit(const struct group_run *g, enum resource_kind kind)
 {
         for (size_t i = 0; i < g->count; i++)
@@ -364,7 +373,7 @@ int group_run_reload(struct group_run *g, const struct config_group *config)
                 return error;
         }
         for (size_t i = 0; i < count; i++) {
-                assert(list[i]); /* plan() made one for each */
+                assert(list[i]); /* plan() has filled every entry. */
                 changed = changed || fresh[i];
                 take_limits(list[i], &config->resource[i]);
         }
@@ -392,7 +401,8 @@ int group_run_reload(struct group_run *g, const struct config_group *config)
         return 0;
 }
 
-/* The settings with which a database server or a DRBD device is restarted when they change. */
+/* Compares the settings whose change restarts a database server or a DRBD device. Returns true if they are
+ * equal, or if the resource has another type. */
 static bool is_same_copy(const struct config_resource *a, const struct config_resource *b)
 {
         return !resource_kind_is_copy(a->kind) ||
@@ -423,6 +433,6 @@ void group_reload_done(struct group_run *g)
                 log_error(
                         "group %s: cannot apply the new configuration (%s); restarting the haven-core process to apply it",
                         g->name, strerror(-error));
-                abort(); /* as the core does when a reload goes half way */
+                abort(); /* haven-core does the same after any other partly applied reload. */
         }
 }

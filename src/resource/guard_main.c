@@ -1,16 +1,20 @@
-/* haven-guard - stands over one process of a group, so that nothing of it outlives the right to run it.
+/* haven-guard is the parent of one `process` resource. It ensures that no process of the resource survives
+ * the supervisor, which enforces the node's lease.
  *
  *     haven-guard [-u USER] [-d DIRECTORY] [-c CGROUP] [-g GO_FD] [-l NAME] LIFE_FD -- COMMAND [ARGUMENT...]
  *
- * It is started as the init of a PID namespace of its own: when it ends, however it ends, the kernel kills
- * everything inside, daemons that forked away included (pid_namespaces(7)). It ends when COMMAND ends, with
- * its status (128 + the signal's number if it was killed), and when LIFE_FD reports end of file: that is the
- * pipe whose only writing end the supervisor holds. Where the kernel gives no namespace it kills CGROUP
- * instead.
+ * The guard is started as the init process of a new PID namespace. When it exits for any reason, the kernel
+ * kills all processes in the namespace, including detached daemons (pid_namespaces(7)). If no namespace is
+ * available, the guard kills CGROUP instead.
  *
- * GO_FD: COMMAND is run after a byte was read from there, so that it is on record before it exists.
- * NAME: what COMMAND prints goes to systemd's journal under that name, if there is a journal.
- * Signals sent to the guard are passed on to COMMAND. It sleeps otherwise, without a timer. Only libc. */
+ * The guard exits when COMMAND exits, with the same status (128 plus the signal number if COMMAND was
+ * killed). It also exits when LIFE_FD reports end of file. LIFE_FD is a pipe whose only write end belongs to
+ * the supervisor.
+ *
+ * With -g, COMMAND starts only after a byte has been read from GO_FD, so that haven-core can record the
+ * guard's PID first. With -l, the output of COMMAND goes to the systemd journal under NAME, if the journal is
+ * available. Signals sent to the guard are forwarded to COMMAND. The guard uses no timers and links only
+ * libc. */
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -68,7 +72,8 @@ static void write_file(const char *path, const char *text)
         close(fd);
 }
 
-/* What is left inside dies with us: by the kernel if we are init, else through the cgroup, us included. */
+/* Exits and takes all remaining processes along. If the guard is init, the kernel kills them. Otherwise the
+ * guard kills the command's process group and the cgroup, which includes the guard itself. */
 static void __attribute__((noreturn)) leave(const struct guard *g, int status)
 {
         char path[4096];
@@ -106,8 +111,9 @@ static void become_user(const char *user)
         setenv("LOGNAME", user, 0);
 }
 
-/* Its words shall not stand in the log as havend's, nor choose their own priority. The library is gone with
- * the next exec. */
+/* Connects standard output and error to a separate journal stream. The command's output then does not appear
+ * under havend's name, and cannot choose its own log priority. The following exec unloads libsystemd
+ * again. */
 static void open_journal(const char *name)
 {
         void *library = dlopen("libsystemd.so.0", RTLD_LAZY | RTLD_LOCAL);
@@ -130,11 +136,12 @@ static void __attribute__((noreturn)) run_command(const struct guard *g)
         setsid();
         sigemptyset(&none);
         sigprocmask(SIG_SETMASK, &none, NULL);
-        /* the core protects itself from the kernel's killer; its services are to be as others are */
+        /* The command must not inherit haven-core's protection from the OOM killer. */
         write_file("/proc/self/oom_score_adj", "0");
         if (g->user)
                 become_user(g->user);
-        /* Without a PID namespace the command would survive a killed guard. A change of user clears this setting. */
+        /* Without a PID namespace, the command would survive a killed guard. Set the signal after switching
+         * users, because that switch clears the setting. */
         if (!g->is_init && (prctl(PR_SET_PDEATHSIG, SIGKILL) == -1 || getppid() != guard))
                 _exit(CANNOT_RUN);
         if (g->log_name)
@@ -151,7 +158,7 @@ static void __attribute__((noreturn)) run_command(const struct guard *g)
 
 static void enter_namespace(void)
 {
-        /* slave: what the host mounts later is seen inside too, and nothing goes the other way */
+        /* With MS_SLAVE, later mounts of the host are visible inside, but no mount propagates out. */
         if (mount("", "/", NULL, MS_REC | MS_SLAVE, NULL) == -1 ||
             mount("proc", "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC, NULL) == -1)
                 say("cannot mount a private /proc: %s; using the host's /proc", strerror(errno));
@@ -168,11 +175,11 @@ static void await_go(const struct guard *g)
                 n = read(g->go_fd, &byte, 1);
         while (n == -1 && errno == EINTR);
         if (n != 1)
-                _exit(CANNOT_RUN); /* the core died before it had us on record */
+                _exit(CANNOT_RUN); /* haven-core has exited or failed before it recorded the guard. */
         close(g->go_fd);
 }
 
-/* Collects whoever ended; leaves when it was the command. */
+/* Reaps all children that have exited, and exits if the command is among them. */
 static void reap(const struct guard *g)
 {
         int status;
@@ -191,7 +198,8 @@ static void __attribute__((noreturn)) stand_over(const struct guard *g, int sign
         for (;;) {
                 if (poll(fds, 2, -1) == -1 && errno != EINTR)
                         leave(g, EXIT_FAILURE);
-                if (fds[1].revents) /* nothing is ever written there: it is the end of file */
+                /* Nothing is ever written to this pipe, so any event means end of file. */
+                if (fds[1].revents)
                         leave(g, 128 + SIGKILL);
                 while (read(signals, &info, sizeof(info)) == sizeof(info)) {
                         if (info.ssi_signo == SIGCHLD)
@@ -232,7 +240,8 @@ int main(int argc, char **argv)
         sigset_t all;
 
         parse(argc, argv, &g);
-        /* an init's signals are dropped unless it blocks or handles them: block, and read them */
+        /* The kernel drops signals for an init process unless they are blocked or handled, so block them all
+         * and read them from a signalfd. */
         sigfillset(&all);
         sigprocmask(SIG_SETMASK, &all, NULL);
         int signals = signalfd(-1, &all, SFD_NONBLOCK | SFD_CLOEXEC);

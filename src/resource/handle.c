@@ -1,3 +1,4 @@
+/* Implements heap-allocated libuv timers and poll handles that free themselves once libuv has closed them. */
 #include "resource/handle.h"
 
 #include <stdlib.h>
@@ -35,7 +36,7 @@ struct loop_timer *loop_timer_new(uv_loop_t *loop, loop_timer_fn *on_time, void 
 
 void loop_timer_set(struct loop_timer *t, span in)
 {
-        /* the loop counts from its last reading of the clock, which may be long ago */
+        /* libuv measures the delay from the loop's cached time, which can be stale. */
         uv_update_time(t->uv.loop);
         uv_timer_start(&t->uv, on_timer, (uint64_t)span_to_ms(in), 0);
 }

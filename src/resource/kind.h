@@ -1,8 +1,10 @@
-/* kind.h - what every kind of resource can do, and the resource as its group sees it.
+/* The interface between a group and its resources: the operations that each resource type implements, and the
+ * state that all resources have.
  *
- * One file per kind (address.c, service.c, process.c, script.c) fills a `struct kind` and embeds `struct
- * resource` as the first member of its own. A kind does and reports; whether to try again, and in which
- * order, is decided in group.c. */
+ * The file of each type (address.c, service.c, process.c, script.c, ...) defines a `struct kind`, and embeds
+ * `struct resource` as the first member of its own struct. A type only performs operations and reports the
+ * results. group.c decides on their order and on retries. All of this code runs in haven-core's event
+ * loop. */
 #pragma once
 
 #include "config/config.h"
@@ -14,106 +16,117 @@
 #define RESOURCE_TEXT 1536
 
 enum resource_state {
-        RESOURCE_UNKNOWN, /* nobody has looked since the engine was made */
-        RESOURCE_LOOKING, /* being looked at, for adoption */
-        RESOURCE_STOPPED, /* certainly does not run */
+        RESOURCE_UNKNOWN, /* Not probed since the engine was created, or the probe failed. */
+        RESOURCE_LOOKING, /* Being probed, for example for adoption. */
+        RESOURCE_STOPPED, /* Known not to be running. */
         RESOURCE_STARTING,
         RESOURCE_STARTED,
         RESOURCE_STOPPING,
-        RESOURCE_FAILED,      /* did not start, or broke; something of it may be left */
-        RESOURCE_STOP_FAILED, /* may still run although it was stopped */
+        RESOURCE_FAILED,      /* Failed to start or failed later; parts might still be running. */
+        RESOURCE_STOP_FAILED, /* The stop failed, so the resource might still be running. */
 };
 
 enum resource_event {
         RESOURCE_EV_STARTED,
         RESOURCE_EV_START_FAILED,
-        RESOURCE_EV_START_FOREIGN, /* somebody else has it: not taken, and nobody here is to blame */
-        RESOURCE_EV_START_REFUSED, /* as FAILED, and trying again would not help */
+        RESOURCE_EV_START_FOREIGN, /* Not started, because another host has it; not a failure of this node. */
+        RESOURCE_EV_START_REFUSED, /* Like RESOURCE_EV_START_FAILED, but a retry would not help. */
         RESOURCE_EV_STOPPED,
         RESOURCE_EV_STOP_FAILED,
-        RESOURCE_EV_FAILED,  /* broke while started */
-        RESOURCE_EV_GONE,    /* taken away while started by somebody of ours who knows what he does */
-        RESOURCE_EV_ENDED,   /* a copy that is written, or was to be, is no more; nobody is to blame, and only
-                                another epoch helps */
-        RESOURCE_EV_PRESENT, /* answers to look(): it runs, and is watched from now on */
+        RESOURCE_EV_FAILED, /* The started resource has failed. */
+        RESOURCE_EV_GONE,   /* haven itself has deliberately removed the started resource. */
+        /* The replicated data on this node has stopped being the primary, or has failed to become it. This is
+         * not a failure of the node, and recovery requires a new epoch. */
+        RESOURCE_EV_ENDED,
+        RESOURCE_EV_PRESENT, /* A result of look(): the resource is running, and is now monitored. */
         RESOURCE_EV_ABSENT,
-        RESOURCE_EV_UNCLEAR, /* the probe failed, so the resource may be running */
-        RESOURCE_EV_UNFIT,   /* these and what follows at any time */
+        RESOURCE_EV_UNCLEAR, /* The probe failed, so the resource might be running. */
+        /* This node is ineligible for the group. This event and the following ones can occur at any time. */
+        RESOURCE_EV_UNFIT,
         RESOURCE_EV_FIT,
-        RESOURCE_EV_LESSER, /* it could serve, and another node that is heard has newer data */
+        RESOURCE_EV_LESSER, /* This node is eligible but less preferred, as when another has newer data. */
         RESOURCE_EV_EQUAL,
-        RESOURCE_EV_STRAY, /* runs although it is stopped: somebody else has started it */
+        RESOURCE_EV_STRAY, /* The stopped resource is running, because it was started outside haven. */
         RESOURCE_EV_STRAY_GONE,
         RESOURCE_EV_NOTE,
-        RESOURCE_EV_COPY, /* it has said how its copy is; no text */
+        RESOURCE_EV_COPY, /* haven-data has reported the state of its copy; the event has no text. */
 };
 
 struct resource;
 struct bus;
 struct problem_sink;
 
-/* What all resources of an engine share. */
+/* The state that all resources of an engine share. */
 struct resource_world {
-        struct engine_setup setup; /* its config is the present generation */
+        struct engine_setup setup; /* Its `config` is the current configuration. */
         instant lease_end;
-        bool begun;                   /* the loop turns by now: nothing of ours may wait any more */
-        struct bus *bus;              /* to systemd; NULL until the first service needs it (bus.h) */
-        struct copy_process *ending;  /* databases that stop in good order, whose resources are gone */
-        void (*on_ended)(void *user); /* the last of them has; may be NULL */
+        bool begun;      /* The event loop is running, so nothing may block anymore. */
+        struct bus *bus; /* The connection to systemd; NULL until a service needs it (bus.h). */
+        /* Databases that are shutting down after their resource was withdrawn. */
+        struct copy_process *ending;
+        /* Called when `ending` and `stopping` have become empty; may be NULL. */
+        void (*on_ended)(void *user);
         void *ended_user;
-        struct tools *tools;        /* what agents ask and say; NULL until one is promotable (tools.h) */
-        struct group_run *groups;   /* all groups, as a linked list */
-        struct last_stop *stopping; /* promotable agents whose resources are gone (last_stop.h) */
+        struct tools *tools; /* The emulated Pacemaker tools; NULL until an agent is promotable (tools.h). */
+        struct group_run *groups; /* All groups, as a linked list. */
+        /* Promotable agents that are stopping after their resource was removed (last_stop.h). */
+        struct last_stop *stopping;
 };
 
 typedef void resource_event_fn(void *user, struct resource *r, enum resource_event event, const char *text);
 
+/* The operations of a resource type. Results are reported with resource_say(). */
 struct kind {
         const char *name;
-        size_t size; /* of the kind's own struct */
-        /* 0 or a negative errno; then done() is still called */
+        size_t size; /* The size of the type's own struct. */
+        /* Returns 0 or a negative errno. done() is called even after an error. */
         int (*init)(struct resource *r);
-        /* Frees what the kind holds; what runs goes on running. */
+        /* Frees the type's own state. A running resource keeps running. */
         void (*done)(struct resource *r);
-        /* Ends in STARTED or one of the failures, perhaps before it returns. Starting what runs is right. */
+        /* Starts the resource, which may already be running. Reports RESOURCE_EV_STARTED or one of the start
+         * failures, possibly before returning. */
         void (*start)(struct resource *r);
-        /* What may begin already while others start before it; may be NULL. */
+        /* Begins work that can be done while earlier resources are still starting. May be NULL. */
         void (*prepare)(struct resource *r);
-        /* In whatever state: also while start() or look() is under way, or when nobody knows what runs. Ends
-         * in STOPPED or STOP_FAILED, perhaps before it returns. */
+        /* Stops the resource from any state, even during start() or look(), or if the state is unknown.
+         * Reports RESOURCE_EV_STOPPED or RESOURCE_EV_STOP_FAILED, possibly before returning. */
         void (*stop)(struct resource *r);
-        /* Ends in PRESENT, ABSENT or UNCLEAR, perhaps before it returns. */
+        /* Probes whether the resource is running. Reports RESOURCE_EV_PRESENT, RESOURCE_EV_ABSENT or
+         * RESOURCE_EV_UNCLEAR, possibly before returning. */
         void (*look)(struct resource *r);
-        /* Runs the periodic health check of a started resource immediately; may be NULL. */
+        /* Runs the periodic health check of a started resource immediately. May be NULL. */
         void (*check_now)(struct resource *r);
-        /* The time set by resource_timer() or by resource_start() and resource_stop() is up. False: treat it
-         * as a failure of what is under way. NULL: always false. */
+        /* Called when the timeout set by resource_timer(), resource_start() or resource_stop() expires.
+         * Returns true if the type has handled the timeout. If it returns false or is NULL, the current
+         * operation fails. */
         bool (*expired)(struct resource *r);
-        /* Takes another definition that resource_is() finds equal although it is not; may be NULL. 0 or a
-         * negative errno: it goes on as before. */
+        /* Applies changed settings that resource_is() ignores, because they need no restart. Returns 0, or a
+         * negative errno if the old settings stay in effect. May be NULL. */
         int (*renew)(struct resource *r, const struct config_resource *config);
-        /* Whether renew() can apply a definition that resource_is() finds different, without a restart. May be NULL. */
+        /* Returns true if renew() can apply `config` without a restart, although resource_is() finds it
+         * different. May be NULL. */
         bool (*can_reload)(const struct resource *r, const struct config_resource *config);
-        /* It may have to be started any time, or no longer; `held`: an earlier core's order is in force, so
-         * it comes to look() or stop() first. Said again and again; may be NULL. */
+        /* Tells the resource whether it might have to start at any time. `held` means that this node held the
+         * group under an earlier haven-core, so look() or stop() will be called first. Called repeatedly. May
+         * be NULL. */
         void (*ready)(struct resource *r, bool ready, bool held);
-        /* What was made ready goes, before this returns; done() follows. May be NULL. */
+        /* Undoes all preparations before returning. done() is called afterward. May be NULL. */
         void (*withdraw)(struct resource *r);
-        /* Of copies: what the cluster wants of them here, also while the group is elsewhere. `rests`: nobody
-         * is to be served. NULL: this node is to have none. `closes`: what uses the data here is on its way
-         * down. Said again and again; may be NULL. */
+        /* For replicated data: sets the desired state of this node's copy, even while the group is on another
+         * node. `wish` is NULL if this node is to have no copy. `rests` means that no clients are to be
+         * served. `closes` means that the local resources that use the data are stopping. Called repeatedly.
+         * May be NULL. */
         void (*copies)(struct resource *r, const struct cluster_copies *wish, bool rests, bool closes);
-        /* Of trees that follow: who has the group, -1: nobody; also while that is this node. Said again and again, on
-         * nodes of the group; may be NULL. */
+        /* For mirrors: passes the owner of the group, which can be this node, or -1 for none. See
+         * engine_follow(). Called repeatedly on the nodes of the group. May be NULL. */
         void (*follow)(struct resource *r, int owner, struct engine_epoch epoch, bool planned);
-        /* Whether the target of a switchover still has to catch up, so that the old owner must keep serving. Asked again
-         * after each event of the resource; may be NULL. */
+        /* Returns true if this node, the target of a switchover, still has to catch up, so that the old owner
+         * must keep serving. Called again after each event of the resource. May be NULL. */
         bool (*catches_up)(struct resource *r, struct engine_epoch epoch);
-        void (*lease)(struct resource *r);    /* world->lease_end moved; may be NULL */
-        void (*lapse)(struct resource *r);    /* engine_lapse(); may be NULL */
-        void (*announce)(struct resource *r); /* may be NULL */
-        /* The state as people see it where it differs from resource_state_name(); may be NULL, return NULL.
-         */
+        void (*lease)(struct resource *r);    /* Called when world->lease_end changes; may be NULL. */
+        void (*lapse)(struct resource *r);    /* See engine_lapse(); may be NULL. */
+        void (*announce)(struct resource *r); /* See engine_announce(); may be NULL. */
+        /* Returns the state name for the status output, or NULL to use resource_state_name(). May be NULL. */
         const char *(*shown)(const struct resource *r);
         /* Raises the problems that the resource has on this node now, and starts its readiness checks when they are due
          * (problem/readiness.h). Called at least once a second on every node of the group, in any state. Must not block,
@@ -124,21 +137,24 @@ struct kind {
 struct resource {
         const struct kind *kind;
         struct resource_world *world;
-        struct config_resource config; /* our own copy: it outlives a generation of the configuration */
+        struct config_resource config; /* A private copy, which remains valid across reloads. */
         char group[NAME_SIZE];
         enum resource_state state;
         struct engine_epoch epoch;
         bool probe;
-        bool unfit;             /* UNFIT was said, and FIT not yet */
-        bool lesser;            /* likewise */
-        bool stray;             /* likewise */
-        bool stray_is_harmless; /* the stray instance cannot write: a read-only mount */
-        bool on_standby;        /* the current probe is on a node that does not run the group */
-        bool host_is_stopped; /* during this stop, the resource in which it runs (runs-in) is confirmed stopped */
-        bool unclear;         /* the state is UNKNOWN because a probe failed */
-        bool maintenance; /* of the resource, its group, this node or the cluster: a failure is only reported */
-        bool ran_here;    /* seen running since the last maintenance, and the group has not left this node */
-        bool seen;        /* see resource_was_seen() */
+        bool unfit;             /* RESOURCE_EV_UNFIT was reported, and no RESOURCE_EV_FIT since. */
+        bool lesser;            /* RESOURCE_EV_LESSER was reported, and no RESOURCE_EV_EQUAL since. */
+        bool stray;             /* RESOURCE_EV_STRAY was reported, and still applies. */
+        bool stray_is_harmless; /* The stray instance cannot write, because it is a read-only mount. */
+        bool on_standby;        /* The current probe is on a node that does not run the group. */
+        /* During this stop, the resource in which it runs (runs-in) is confirmed stopped. */
+        bool host_is_stopped;
+        bool unclear; /* The state is RESOURCE_UNKNOWN because a probe failed. */
+        /* The resource, its group, this node or the cluster is in maintenance, so failures are only
+         * reported. */
+        bool maintenance;
+        bool ran_here; /* Seen running since the last maintenance, and the group has not left this node. */
+        bool seen;     /* See resource_was_seen(). */
         struct loop_timer *timer;
         resource_event_fn *on_event;
         void *user;
@@ -161,45 +177,51 @@ extern const struct kind kind_nfs;
 extern const struct kind kind_gluster;
 extern const struct kind kind_promotable;
 
-/* The address object of a resource of that kind, else NULL. */
+/* Returns the address object of an `address` resource, or NULL for other types. */
 struct address *resource_address(const struct resource *r);
-/* Likewise. */
+/* Returns the director object of a `director` resource, or NULL for other types. */
 struct director *resource_director(const struct resource *r);
-/* What its database says, or NULL. */
+/* Returns the reported state of a database or DRBD resource, or NULL for other types. */
 const struct copy_view *resource_copy(const struct resource *r);
-/* What a mirror's copies are like, for people; NULL: it is none. */
+/* Returns the status text of a `mirror` resource, or NULL for other types. */
 const char *mirror_text(const struct resource *r);
-/* Whether they differ in nothing but what a director takes while it runs. */
+/* Returns true if `a` and `b` differ only in settings that a running director can apply. */
 bool director_resource_is(const struct config_director *a, const struct config_director *b);
 
 int resource_new(struct resource_world *world, const char *group, const struct config_resource *config,
                  resource_event_fn *on_event, void *user, struct resource **ret_resource);
+/* Frees the resource object. A running resource keeps running. */
 void resource_free(struct resource *r);
-/* The same, and nothing that was made ready is left: nobody will want it. */
+/* Frees the resource like resource_free(), and also undoes its preparations, because it is no longer
+ * needed. */
 void resource_drop(struct resource *r);
-/* Whether a running resource can take over the other definition without being replaced. */
+/* Returns true if a running resource can change from one definition to the other without being replaced. */
 bool resource_config_is(const struct config_resource *a, const struct config_resource *b);
-/* Whether `config` says what the resource was made from. */
+/* Returns true if `config` matches the resource's definition, in the sense of resource_config_is(). */
 bool resource_is(const struct resource *r, const struct config_resource *config);
 
 void resource_start(struct resource *r, struct engine_epoch epoch, bool probe);
 void resource_stop(struct resource *r);
 void resource_look(struct resource *r, bool on_standby);
 
-/* For the kinds. */
+/* For the resource types: updates the state of the resource according to `event`, and reports the event to
+ * the group. */
 void resource_say(struct resource *r, enum resource_event event, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
 void resource_timer(struct resource *r, span in);
-/* Whether the resource was started or found running, and has not been confirmed stopped since. An error of such a
- * resource never proves that it is absent. The flag is kept in the run directory, so it survives a restart of haven-core. */
+/* Returns true if the resource was started or found running, and has not been confirmed stopped since. An
+ * error of such a resource never proves that it is absent. The flag is kept in the run directory, so it
+ * survives a restart of haven-core. */
 bool resource_was_seen(const struct resource *r);
 void resource_set_seen(struct resource *r, bool seen);
-/* Of what each node has a copy: whether the one here is to be the owner's. */
+/* For replicated data: returns true if this node's copy is, or is about to become, the primary. */
 bool resource_is_to_lead(const struct resource *r);
 const char *resource_state_name(enum resource_state state);
-/* The environment of what is run: the resource's own, PATH, HAVEN_GROUP, HAVEN_RESOURCE, HAVEN_NODE,
- * HAVEN_CLUSTER, HAVEN_EPOCH; for actions, whose output is read, LC_ALL=C. NULL: no memory. */
+/* Returns the environment for the resource's programs: the configured variables, PATH, HAVEN_GROUP,
+ * HAVEN_RESOURCE, HAVEN_NODE, HAVEN_CLUSTER and HAVEN_EPOCH. With `for_action`, adds LC_ALL=C, because haven
+ * parses the output of actions. Returns NULL if memory runs out. Free the result with strings_free(). */
 char **resource_environment(const struct resource *r, bool for_action);
 void strings_free(char **strings);
-/* NULL: no memory; it copies nothing, too. */
+/* Returns a deep copy of a NULL-terminated array, or NULL if memory runs out. If `strings` is NULL, the copy
+ * is an empty array. */
 char **strings_copy(char *const *strings);

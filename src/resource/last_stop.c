@@ -1,3 +1,4 @@
+/* Keeps the list of final stop actions (world->stopping), and reports when the last one has finished. */
 #include "resource/last_stop.h"
 
 #include "base/log.h"

@@ -1,13 +1,13 @@
-/* last_stop.h - the stop of a promotable agent whose resource is gone already: by a reload, or by the end of havend,
- * which waits for it. */
+/* Runs the final stop action of a promotable agent after its resource object has been freed, by a reload or
+ * by the shutdown of havend. A shutdown waits for these actions. */
 #pragma once
 
 #include "resource/action.h"
 #include "resource/kind.h"
 
-/* Runs it; copies nothing that must outlive the call. */
+/* Starts the stop action of the resource `name`. The arguments need to be valid only during the call. */
 void last_stop_begin(struct resource_world *w, const struct action_want *want, const char *name);
-/* Whether one of that name is under way. */
+/* Returns true if a final stop of the resource `name` is in progress. */
 bool last_stop_runs(const struct resource_world *w, const char *name);
-/* Forgets them: they go on by themselves. */
+/* Frees the records of all final stops. Their commands keep running. */
 void last_stops_free(struct resource_world *w);

@@ -1,8 +1,10 @@
-/* mirror.c - the kind `mirror`: a tree of files that each node of the group has, and its owner changes.
+/* The resource type `mirror`: a directory tree that is replicated from the group's owner to its other
+ * nodes.
  *
- * haven-mirror (src/mirror) keeps it, on every node of the group and as long as havend runs. Here it is told who the
- * owner is, and from what it says follows whether this node could take over: `unfit` is one whose copy is none, or
- * older than the user allows. `started` is the copy that is written; elsewhere it is `stopped`, and follows. */
+ * haven-mirror (src/mirror) does the replication, on every node of the group and for as long as havend runs.
+ * This file tells haven-mirror which node is the owner, and uses its reports to determine whether this node
+ * could take over. A node is ineligible (`unfit`) if it has no valid copy, or if its lag exceeds the setting
+ * `loss`. The resource is `started` on the primary, and `stopped` on the replicas. */
 #include "resource/mirror_inside.h"
 
 #include "base/duration.h"
@@ -21,17 +23,17 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define PAUSE_FIRST span_ms(100) /* before it is started again, */
-#define PAUSE_MOST  span_s(10)   /* longer each time */
-#define ENDS_WITHIN 5000         /* ms from the end of its socket to its own */
-#define AT_ONCE     16           /* messages taken in one turn of the loop */
+#define PAUSE_FIRST span_ms(100) /* The first delay before haven-mirror is restarted. */
+#define PAUSE_MOST  span_s(10)   /* The delay doubles each time, up to this limit. */
+#define ENDS_WITHIN 5000         /* Milliseconds for haven-mirror to exit after its socket is closed. */
+#define AT_ONCE     16           /* The maximum number of messages read in one loop iteration. */
 
 static struct mirrored *of(struct resource *r)
 {
         return (struct mirrored *)r;
 }
 
-/* --- what it is told --- */
+/* --- Commands to haven-mirror --- */
 
 static void name_others(const struct mirrored *m, struct mirror_want *w)
 {
@@ -59,7 +61,8 @@ static struct mirror_want wanted(const struct mirrored *m)
         const struct engine_setup *setup = &m->r.world->setup;
         bool leads = resource_is_to_lead(&m->r) && m->admitted;
         struct engine_epoch epoch = leads ? m->r.epoch : m->owner_epoch;
-        /* the rest of the time is for the last look, and for a machine that is slow */
+        /* The replicas get a third of the stop timeout to catch up. The rest is for the final scan, and a
+         * margin for a slow machine. */
         struct mirror_want w = {.goal = MIRROR_FOLLOW,
                                 .settle_ms = (uint32_t)(m->r.config.stop_timeout.us / 3000),
                                 .loss_ms = m->r.config.loss.us / 1000,
@@ -79,7 +82,8 @@ static struct mirror_want wanted(const struct mirrored *m)
                                       : NULL;
         if (ip)
                 ip_format(ip, w.owner);
-        /* a target that has lost the assignment by lagging is still the node that the group is waiting for */
+        /* A switchover target that has lost its assignment by lagging is still the node that the group is
+         * waiting for. */
         bool any = m->named < 0 || m->named == setup->self;
         if (m->stop.planned && m->owner != setup->self)
                 text_copy(w.heir, sizeof(w.heir), any ? MIRROR_ANY_HEIR : setup->config->node[m->named].name);
@@ -111,7 +115,7 @@ static void pass_on(struct mirrored *m)
         send_text(m, text, mirror_want_write(&w, text, sizeof(text)));
 }
 
-/* It answers each order at once. */
+/* Resends the current command with a new number, because haven-mirror answers every command immediately. */
 void mirror_ask_position(struct mirrored *m)
 {
         static char text[MIRROR_TALK_MAX];
@@ -122,7 +126,7 @@ void mirror_ask_position(struct mirrored *m)
         send_text(m, text, mirror_want_write(&m->want, text, sizeof(text)));
 }
 
-/* --- what it says --- */
+/* --- Reports from haven-mirror --- */
 
 bool mirror_is_connected(const struct mirror_said *s, const char *receiver)
 {
@@ -132,7 +136,7 @@ bool mirror_is_connected(const struct mirror_said *s, const char *receiver)
         return false;
 }
 
-/* How far a copy is behind. */
+/* Describes the lag of a replica in `text`, and returns the length. */
 static size_t put_lag(char *text, size_t size, uint64_t unfinished, int64_t behind_ms)
 {
         char age[DURATION_TEXT];
@@ -171,7 +175,8 @@ static void describe(struct mirrored *m)
                                 n ? "; " : "", *name);
 }
 
-/* The leader may have given this node the group on outdated information, so the files are checked again at the start. */
+/* Checks at the start whether this node's files are recent enough, because the leader might have assigned the
+ * group based on outdated information. */
 static void admit(struct mirrored *m)
 {
         char why[RESOURCE_TEXT / 2];
@@ -195,7 +200,7 @@ static void admit(struct mirrored *m)
 static void note_level(struct mirrored *m)
 {
         const struct mirror_said *s = &m->said;
-        instant sent = {.us = s->sent_ms * 1000}; /* the message may have waited for this process */
+        instant sent = {.us = s->sent_ms * 1000}; /* Use the send time, because delivery can be delayed. */
 
         if (s->role == MIRROR_LEADS) {
                 m->level = instant_max(m->level, sent);
@@ -250,7 +255,7 @@ static void on_socket(uv_poll_t *poll, int status, int events)
                 if (n == -1 && (errno == EAGAIN || errno == EINTR))
                         return;
                 if (n <= 0) {
-                        child_talk_close(&m->talk); /* it is about to end */
+                        child_talk_close(&m->talk); /* haven-mirror is about to exit. */
                         return;
                 }
                 if (mirror_said_read(text, (size_t)n, &said))
@@ -262,7 +267,7 @@ static void on_socket(uv_poll_t *poll, int status, int events)
         }
 }
 
-/* --- its life --- */
+/* --- Starting and restarting haven-mirror --- */
 
 static void make_settings(const struct mirrored *m, struct mirror_settings *s)
 {
@@ -294,7 +299,8 @@ static void plan_again(struct mirrored *m)
         loop_timer_set(m->again, m->pause);
 }
 
-/* The tree is still there, and so is who writes it; the next one tells what has changed meanwhile. */
+/* Schedules a restart of haven-mirror. Its exit is not a resource failure, because the files and their
+ * writers are unaffected. The next haven-mirror finds the changes made in the meantime. */
 static void on_ended(void *user, int status)
 {
         struct mirrored *m = user;
@@ -319,19 +325,20 @@ static void let_go(struct mirrored *m)
 
 static void launch(void *user);
 
-/* As they would be sent. */
+/* Compares two sets of settings in their serialized form. */
 static bool is_same(const struct mirror_settings *a, const struct mirror_settings *b)
 {
         char x[MIRROR_SETTINGS], y[MIRROR_SETTINGS];
         size_t n = mirror_settings_write(a, x, sizeof(x)), m = mirror_settings_write(b, y, sizeof(y));
         bool same = n == m && memcmp(x, y, n) == 0;
 
-        explicit_bzero(x, sizeof(x)); /* the secret */
+        explicit_bzero(x, sizeof(x)); /* The settings contain the secret. */
         explicit_bzero(y, sizeof(y));
         return same;
 }
 
-/* The file has another port, address or option, or the cluster another key. */
+/* Restarts haven-mirror if its settings have changed, such as the port, an address, an option or the cluster
+ * key. */
 static void renew_settings(struct mirrored *m)
 {
         struct mirror_settings now;
@@ -397,19 +404,20 @@ static void launch(void *user)
         plan_again(m);
 }
 
-/* --- the kind --- */
+/* --- Resource operations --- */
 
 static int init(struct resource *r)
 {
         struct mirrored *m = of(r);
 
         mirror_options_from_config(&r->config.mirror, &m->options);
-        r->config.mirror = (struct config_mirror){0}; /* its lists belong to the configuration */
+        /* The lists in this struct belong to the configuration. */
+        r->config.mirror = (struct config_mirror){0};
         m->talk = CHILD_TALK_NONE;
         m->owner = m->named = m->successor = -1;
         m->level = m->received = m->attempted = INSTANT_LONG_AGO;
-        r->unfit = true;  /* until it has looked */
-        r->lesser = true; /* an earlier one of this name may have said so */
+        r->unfit = true;  /* The node is ineligible until haven-mirror has scanned the files. */
+        r->lesser = true; /* An earlier resource of this name might have reported this. */
         m->again = loop_timer_new(r->world->setup.loop, launch, m);
         return m->again ? 0 : -ENOMEM;
 }
@@ -437,7 +445,8 @@ static void stop(struct resource *r)
         mirror_stop_step(of(r), !of(r)->child);
 }
 
-/* stop-timeout does not end a primary that is still scanning, or still sending its last changes. */
+/* Extends the stop timeout while the primary is making progress with its final scan or with sending its last
+ * changes. */
 static bool expired(struct resource *r)
 {
         const struct mirrored *m = of(r);
@@ -450,7 +459,7 @@ static bool expired(struct resource *r)
         return true;
 }
 
-/* The haven-mirror of a former core has ended with it. */
+/* Adopting requires starting a new haven-mirror, because the previous one has exited with its haven-core. */
 static void look(struct resource *r)
 {
         r->unfit = false;
@@ -491,14 +500,14 @@ static void follow(struct resource *r, int owner, struct engine_epoch epoch, boo
 static int renew(struct resource *r, const struct config_resource *config)
 {
         r->config.loss = config->loss;
-        r->config.rate = config->rate; /* follow() tells it */
-        r->config.port = config->port; /* follow() sees to it, */
+        r->config.rate = config->rate; /* follow() sends the new rate to haven-mirror. */
+        r->config.port = config->port; /* follow() restarts haven-mirror if the port or options differ. */
         mirror_options_from_config(&config->mirror, &of(r)->options);
         char **receivers = strings_copy(config->argv);
         if (!receivers)
                 return -ENOMEM;
         strings_free(r->config.argv);
-        r->config.argv = receivers; /* and to these */
+        r->config.argv = receivers; /* follow() also applies changed receivers. */
         return 0;
 }
 

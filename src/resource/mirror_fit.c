@@ -1,4 +1,5 @@
-/* Whether this node may become the primary of a mirror (M19 to M22 in docs/mirror-rules.md). */
+/* Decides whether this node may become the primary of a mirror (M19 to M22 in docs/mirror-rules.md). The
+ * nodes compare their replication positions through notes (struct engine_notes). */
 #include "resource/mirror_inside.h"
 
 #include "base/duration.h"
@@ -7,8 +8,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#define TALKS_EVERY span_s(2) /* a copy that is level was so by its last word, which is younger than this */
-#define REPORTS_IN  span_s(5) /* for a node to report its position; earlier releases never do */
+#define TALKS_EVERY span_s(2) /* An up-to-date replica confirms its state at least this often. */
+#define REPORTS_IN  span_s(5) /* The time for a node to report its position; earlier releases never do. */
 #define OR_ACCEPT   "or run 'haven files --accept-loss %s' to continue with this node's files"
 
 static const char *node_name(const struct mirrored *m, int node)
@@ -28,9 +29,10 @@ bool mirror_has_primary(const struct mirrored *m)
         return m->owner >= 0 && m->owner != m->r.world->setup.self && !is_offline(m, m->owner);
 }
 
-/* --- what the nodes report to each other --- */
+/* --- Reports between the nodes --- */
 
-/* "mirror GROUP PATH NODE": what that node has, for those who have none themselves. */
+/* Builds the name of the note "mirror GROUP PATH NODE". The note tells the other nodes what data that node
+ * has, which matters to nodes that have no copy yet. */
 static void note_name(const struct mirrored *m, int node, char name[static MIRROR_NOTE])
 {
         text_format(name, 192, "mirror %s %s %s", m->r.group, m->r.config.name, node_name(m, node));
@@ -49,8 +51,9 @@ static const char *own_note(const struct mirrored *m)
         return NULL;
 }
 
-/* A tree that was no copy before begins as what its first owner has, once all others have said that none has one: who
- * is away may have it. Who has files goes before who has none. */
+/* The first primary's files become the initial content of the mirror. This is allowed only once all other
+ * nodes have reported that they have no replicated copy, because an offline node might have one. A node that
+ * has files takes precedence over a node with an empty directory. */
 bool mirror_may_begin(const struct mirrored *m, char *why, size_t size)
 {
         const struct engine_setup *setup = &m->r.world->setup;
@@ -76,8 +79,9 @@ bool mirror_may_begin(const struct mirrored *m, char *why, size_t size)
         return true;
 }
 
-/* A replica adds "LINE VERSION OPENED UNPUBLISHED" to its note while it has no primary or the primary is late. At other times its
- * position changes too often, because every node writes each note to disk. */
+/* Publishes this node's note. A replica appends its position, "LINE VERSION OPENED UNPUBLISHED", only while
+ * it has no primary or the primary is missing heartbeats. At other times the position changes too often,
+ * because every node writes each note to disk. */
 static void tell_others(const struct mirrored *m)
 {
         const struct engine_setup *setup = &m->r.world->setup;
@@ -110,7 +114,8 @@ struct reports {
         size_t count;
         struct report of[MIRROR_NODES];
         int offline,
-                unreported; /* a node that is offline, and one that is online but has not reported; -1: none */
+                /* An offline node, and an online node that has not reported; -1 if there is none. */
+                unreported;
 };
 
 static void read_reports(const struct mirrored *m, struct reports *ret_reports)
@@ -139,7 +144,8 @@ static void read_reports(const struct mirrored *m, struct reports *ret_reports)
         }
 }
 
-/* Above zero: the other node is further. */
+/* Returns a positive number if the other node is ahead of this one, a negative one if it is behind, and 0
+ * otherwise. */
 static int compare_position(const struct report *r, const struct mirror_said *s)
 {
         if (r->line != s->line)
@@ -147,7 +153,7 @@ static int compare_position(const struct report *r, const struct mirror_said *s)
         return (r->version > s->version) - (r->version < s->version);
 }
 
-/* --- who is furthest (M19) --- */
+/* --- The most advanced replica (M19) --- */
 
 static bool is_further(const struct mirrored *m, int node)
 {
@@ -163,7 +169,9 @@ static bool is_further(const struct mirrored *m, int node)
                (line != m->said.line ? line > m->said.line : version > m->said.version);
 }
 
-/* Before the others act on the owner's silence: whoever has less gives way, if the other one can take over. */
+/* Compares the positions of the replicas as soon as the owner misses heartbeats, before the cluster begins a
+ * failover. A replica that is behind another one lowers its own preference, so that the other one takes over
+ * if it can. */
 static void compare(struct mirrored *m)
 {
         const struct engine_setup *setup = &m->r.world->setup;
@@ -174,7 +182,7 @@ static void compare(struct mirrored *m)
                     m->owner != setup->self && setup->is_late(setup->user, m->owner);
 
         if (late && !m->compares)
-                mirror_ask_position(m); /* what it said last may be a second old */
+                mirror_ask_position(m); /* The last report can be a second old. */
         m->compares = late;
         tell_others(m);
         for (size_t i = 0; late && i < group->node_count && further < 0; i++)
@@ -182,7 +190,8 @@ static void compare(struct mirrored *m)
                         further = group->node[i];
         if (m->r.lesser == (further >= 0))
                 return;
-        /* once another one has it, this copy is not fit for the way back before it has come level */
+        /* After another node has taken over, stay less preferred for a failback until this replica has caught
+         * up. */
         if (further < 0 && m->lesser_since.us && !resource_is_to_lead(&m->r) &&
             !instant_before(m->lesser_since, m->level))
                 return;
@@ -196,14 +205,14 @@ static void compare(struct mirrored *m)
                              "is no longer known to have older files than another node");
 }
 
-/* By how much it was behind when its owner was heard last. */
+/* Returns the lag of this replica at the time when the owner was last online. */
 static span loss_of(const struct mirrored *m)
 {
         return m->level.us == INSTANT_LONG_AGO.us ? SPAN_FOREVER
                                                   : span_max(span_between(m->level, m->owner_was), SPAN_ZERO);
 }
 
-/* --- whether the files are new enough --- */
+/* --- Whether the files are recent enough --- */
 
 static bool has_reported(const struct reports *all, int node)
 {
@@ -213,7 +222,8 @@ static bool has_reported(const struct reports *all, int node)
         return false;
 }
 
-/* M22: this node was the last primary as far as it knows. Its disk may nevertheless have less than a replica. */
+/* Applies M22 to a node that was the last primary as far as it knows. Its disk might nevertheless have older
+ * files than a replica. */
 static bool former_primary_is_current(struct mirrored *m, const struct reports *all, char *why, size_t size)
 {
         const struct mirror_said *s = &m->said;
@@ -250,7 +260,8 @@ static bool former_primary_is_current(struct mirrored *m, const struct reports *
         return false;
 }
 
-/* M22: the last primary is back, its disk has less than this node, and no other node has more. */
+/* Returns true if the last primary is back with older files than this node, and no other node has newer ones
+ * (M22). */
 static bool is_ahead_of_last_primary(const struct mirrored *m, const struct reports *all)
 {
         const struct report *last = NULL;
@@ -270,7 +281,8 @@ static void explain_lag(const struct mirrored *m, bool known, char *why, size_t 
         char loss[SPAN_TEXT], most[SPAN_TEXT];
         size_t n;
 
-        /* what comes first may be all that is shown where the group is said to wait */
+        /* Put the most important part first, because the status of a waiting group might show only the start
+         * of the message. */
         if (!known)
                 n = text_format(why, size, "the files on this node might be outdated");
         else
@@ -303,9 +315,9 @@ bool mirror_is_current(struct mirrored *m, char *why, size_t size)
         if (m->said.opened >= m->said.line && (m->owner < 0 || m->owner == self) &&
             (m->successor < 0 || has_reported(&all, m->successor)))
                 return former_primary_is_current(m, &all, why, size);
-        /* the lag behind a primary that this node has never heard is unknown */
+        /* The lag is unknown if this node has never been in contact with the latest primary. */
         bool known = m->level.us != INSTANT_LONG_AGO.us && (m->successor < 0 || m->successor_heard);
-        /* while the owner is there, a copy is not behind for having said nothing since */
+        /* While the owner is online, the time since the last report does not count as lag. */
         span young = m->owner == self || mirror_has_primary(m) ? TALKS_EVERY : SPAN_ZERO;
         if ((known && span_sub(loss_of(m), young).us <= m->r.config.loss.us) ||
             is_ahead_of_last_primary(m, &all))
@@ -314,8 +326,8 @@ bool mirror_is_current(struct mirrored *m, char *why, size_t size)
         return false;
 }
 
-/* M21: this node lacks only changes that the primary publishes when it stops. If a stop has not brought them, the group is not
- * interrupted for them again. */
+/* Returns true if this node lacks only changes that the primary publishes when it stops (M21). If an earlier
+ * switchover did not deliver those changes, the group is not interrupted for them again. */
 static bool suffices_for_switchover(const struct mirrored *m)
 {
         int ahead = mirror_stopped_ahead(m, m->said.line, m->said.version);
@@ -329,7 +341,8 @@ static bool suffices_for_switchover(const struct mirrored *m)
                instant_before(m->level, instant_sub(m->received, span_ms(1)));
 }
 
-/* An initial synchronization that cannot end has a cause, which only haven-mirror knows. */
+/* Works like mirror_may_begin(), but adds haven-mirror's explanation of why the initial synchronization
+ * cannot finish. */
 static bool may_begin_or_explain(const struct mirrored *m, char *why, size_t size)
 {
         if (mirror_may_begin(m, why, size))
@@ -340,13 +353,15 @@ static bool may_begin_or_explain(const struct mirrored *m, char *why, size_t siz
         return false;
 }
 
-/* True with a text in `why`: this node is eligible for a switchover only. */
+/* Returns true if this node is eligible, and otherwise writes the reason to `why`. If it returns true and
+ * `why` is not empty, the node is eligible only for a switchover. */
 static bool is_fit(struct mirrored *m, char *why, size_t size)
 {
         if ((resource_is_to_lead(&m->r) && m->admitted) || (m->r.state == RESOURCE_STOPPING && m->stop.led))
                 return true;
         if (!m->heard && m->owner == m->r.world->setup.self)
-                return true; /* it is about to be adopted, or the start waits for haven-mirror */
+                /* The mirror is about to be adopted, or the start is waiting for haven-mirror. */
+                return true;
         if (!m->heard) {
                 text_copy(why, size,
                           "haven has not scanned the mirrored directory yet; the scan starts automatically");
@@ -361,7 +376,7 @@ static bool is_fit(struct mirrored *m, char *why, size_t size)
                 return false;
         }
         if (m->catch_up.since.us != INSTANT_LONG_AGO.us)
-                return true; /* the primary serves until this node has caught up */
+                return true; /* The primary keeps serving until this node has caught up. */
         if (m->catch_up.gave_up.us != INSTANT_LONG_AGO.us) {
                 text_format(why, size, "switchover postponed: this node did not catch up with %s in time%s%s",
                             node_name(m, m->owner), m->said.lacks[0] ? "; " : "", m->said.lacks);
@@ -394,7 +409,7 @@ void mirror_judge(struct mirrored *m)
         text_copy(m->text, sizeof(m->text), why);
         if (strcmp(m->lacks, why) != 0) {
                 text_copy(m->lacks, sizeof(m->lacks), why);
-                m->r.unfit = false; /* the reason is another one, and has to be told */
+                m->r.unfit = false; /* The reason has changed, so make resource_say() report it again. */
                 resource_say(&m->r, RESOURCE_EV_UNFIT, "is not ready: %s", why);
         }
 }

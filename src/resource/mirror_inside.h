@@ -1,4 +1,4 @@
-/* mirror_inside.h - shared by the files of the resource type `mirror`:
+/* The internal declarations of the resource type `mirror`, which these files share:
  *
  *   mirror.c             runs haven-mirror and exchanges messages with it
  *   mirror_fit.c         decides whether this node may become the primary
@@ -10,85 +10,93 @@
 #include "mirror/talk.h"
 #include "resource/kind.h"
 
-#define MIRROR_NOTE 384 /* bytes of the name of a note */
+#define MIRROR_NOTE 384 /* The buffer size for the name of a note. */
 
-/* On the target of a switchover, while the old primary still serves. */
+/* The state of a switchover on its target, while the old primary is still serving. */
 struct mirror_catch_up {
-        struct engine_epoch epoch; /* of the switchover */
-        instant since;             /* LONG_AGO: this node is not waiting */
-        instant gave_up; /* LONG_AGO: the last wait did not time out, or this node has caught up since */
+        struct engine_epoch epoch; /* The epoch of the switchover. */
+        instant since;             /* When the wait began; INSTANT_LONG_AGO if this node is not waiting. */
+        /* When the last wait timed out; INSTANT_LONG_AGO if it did not, or this node has caught up since. */
+        instant gave_up;
 };
 
-/* On the primary, while it stops. */
+/* The state of the primary while it stops. */
 struct mirror_stop {
-        bool led;     /* this node was the primary when the stop began */
-        bool planned; /* the stop is part of a switchover */
-        bool barred;  /* the other nodes have been told not to take over yet */
-        bool ended;   /* haven-mirror is no longer the primary */
-        bool waits;   /* the stop ends when the other nodes have received the last position */
+        bool led;     /* This node was the primary when the stop began. */
+        bool planned; /* The stop is part of a switchover. */
+        bool barred;  /* The other nodes have been told not to take over yet. */
+        bool ended;   /* haven-mirror is no longer the primary. */
+        bool waits;   /* The stop ends when the other nodes have received the last position. */
         instant since;
 };
 
 struct mirrored {
         struct resource r;
-        struct child *child; /* NULL: it does not run */
+        struct child *child; /* haven-mirror; NULL if it is not running. */
         struct child_talk talk;
         struct loop_timer *again;
         span pause;
-        bool wanted; /* this node is to have the tree */
-        int owner;   /* whom to follow: index into config.node; -1: nobody */
-        int named;   /* the last `owner` that was not -1; -1: there has been none */
+        bool wanted; /* This node is to have a copy of the directory. */
+        int owner;   /* The index of the group's owner in config.node, or -1 for none. */
+        int named;   /* The last value of `owner` other than -1, or -1. */
         struct engine_epoch owner_epoch;
-        bool planned;                    /* a move away from the present primary would be a switchover */
-        struct mirror_options options;   /* of the current configuration */
-        struct mirror_settings settings; /* that it was started with */
-        struct mirror_want want;         /* as it was said last */
+        bool planned;                    /* A move away from the current primary would be a switchover. */
+        struct mirror_options options;   /* The options in the current configuration. */
+        struct mirror_settings settings; /* The settings with which haven-mirror was started. */
+        struct mirror_want want;         /* The last command that was sent to haven-mirror. */
         struct mirror_said said;
         bool heard;
-        bool admitted; /* the start has passed its checks, or the resource was adopted */
-        bool has_led;  /* this node has been the primary since the core started */
-        int successor; /* the last other node that was given the group since this one was the primary; -1: none */
-        bool successor_heard; /* this node was in contact with it afterwards */
-        instant level;        /* when this copy had everything last; LONG_AGO: not since we know */
-        instant received;     /* likewise, apart from changes that the primary had not published */
-        instant attempted;    /* when this node last accepted a switchover; LONG_AGO: never */
-        struct engine_epoch attempted_epoch; /* of the primary at that time */
-        bool switchover_only; /* this node is eligible for a switchover, but not for a failover */
-        instant owner_was;    /* when the owner was heard last */
-        instant lesser_since; /* LONG_AGO: nobody has newer files */
-        instant asks_since; /* an online node has not reported its position since then; LONG_AGO: all have */
-        bool compares;      /* its owner is late, and copies say how far they are */
+        bool admitted; /* The start has passed its checks, or the resource was adopted. */
+        bool has_led;  /* This node has been the primary since haven-core started. */
+        /* The last other node that was assigned the group since this node was the primary, or -1. */
+        int successor;
+        bool successor_heard; /* This node has been in contact with `successor` since that assignment. */
+        instant level;        /* When this copy was last up to date; INSTANT_LONG_AGO if unknown. */
+        instant received;     /* Like `level`, but ignoring changes that the primary had not published. */
+        instant attempted;    /* When this node last accepted a switchover; INSTANT_LONG_AGO if never. */
+        struct engine_epoch attempted_epoch; /* The epoch of the primary at the time `attempted`. */
+        bool switchover_only; /* This node is eligible for a switchover, but not for a failover. */
+        instant owner_was;    /* When the owner was last online. */
+        instant lesser_since; /* Since when another node has had newer files, or INSTANT_LONG_AGO. */
+        /* Since when an online node has not reported its position, or INSTANT_LONG_AGO. */
+        instant asks_since;
+        bool compares; /* The owner is missing heartbeats, so the replicas publish their positions. */
         struct mirror_catch_up catch_up;
         struct mirror_stop stop;
         char text[RESOURCE_TEXT];
-        char lacks[RESOURCE_TEXT / 2]; /* why it is not fit */
+        char lacks[RESOURCE_TEXT / 2]; /* The reason why this node is ineligible. */
 };
 
-/* mirror.c */
-/* Has haven-mirror report its state now. */
+/* Defined in mirror.c. */
+/* Asks haven-mirror to report its state immediately. */
 void mirror_ask_position(struct mirrored *m);
-/* Whether the primary reports a connection from that node or receiver. */
+/* Returns true if the primary reports a connection from that node or receiver. */
 bool mirror_is_connected(const struct mirror_said *s, const char *receiver);
 
-/* mirror_problems.c */
+/* Defined in mirror_problems.c. */
 void mirror_readiness(struct resource *r, const struct problem_sink *to);
 
-/* mirror_fit.c */
-/* Whether another node is the primary and is online. */
+/* Defined in mirror_fit.c. */
+/* Returns true if another node is the primary and is online. */
 bool mirror_has_primary(const struct mirrored *m);
+/* Returns true if this node's files may become the initial content of the mirror. Otherwise writes the reason
+ * to `why`. */
 bool mirror_may_begin(const struct mirrored *m, char *why, size_t size);
-/* False: this node has a replica, but another node may have newer files. */
+/* Returns false, with the reason in `why`, if this node has a replica but another node might have newer
+ * files. */
 bool mirror_is_current(struct mirrored *m, char *why, size_t size);
 /* Reports changes of eligibility to the group, and this node's position to the other nodes. */
 void mirror_judge(struct mirrored *m);
 
-/* mirror_switchover.c */
+/* Defined in mirror_switchover.c. */
 bool mirror_catches_up(struct resource *r, struct engine_epoch epoch);
 void mirror_catch_up_step(struct mirrored *m);
 void mirror_stop_begin(struct mirrored *m);
-/* Ends the stop when it is safe. `ended`: haven-mirror is known not to be the primary any more. */
+/* Completes the stop as soon as that is safe. `ended` means that haven-mirror is known not to be the primary
+ * anymore. */
 void mirror_stop_step(struct mirrored *m, bool ended);
-/* The node that has stopped in order with changes beyond that position; -1: there is none. */
+/* Returns the node that has stopped cleanly with changes beyond the given position, or -1. */
 int mirror_stopped_ahead(const struct mirrored *m, uint64_t line, uint64_t version);
-/* Called on a running primary: no earlier stop restricts the other nodes any more. */
+/* Clears the position that an earlier stop has published, so that it no longer restricts the other nodes. A
+ * running primary calls this function. */
 void mirror_stop_forget(const struct mirrored *m);

@@ -1,4 +1,4 @@
-/* The problems of a mirror on this node, derived from the reports of haven-mirror. */
+/* Raises the problems of a mirror on this node, based on the reports of haven-mirror. */
 #include "resource/mirror_inside.h"
 
 #include "base/text.h"
@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-#define STALE_AFTER   span_s(10) /* haven-mirror reports every second */
+#define STALE_AFTER   span_s(10) /* haven-mirror reports every second. */
 #define STALLED_AFTER span_s(30)
 
 static const struct problem_type state_unknown = {
@@ -113,7 +113,8 @@ static void check_receivers(const struct mirrored *m, const struct problem_sink 
                         names);
 }
 
-/* A replica within `loss` is eligible. Its lag is a problem only if something other than the amount of data causes it. */
+/* Raises the problems of a replica. A replica whose lag is within `loss` is eligible. Its lag is then a
+ * problem only if something other than the amount of data causes it. */
 static void check_replica(const struct mirrored *m, const struct problem_sink *to)
 {
         const struct mirror_said *s = &m->said;

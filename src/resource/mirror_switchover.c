@@ -1,7 +1,8 @@
-/* A switchover loses no files (M21 in docs/mirror-rules.md).
+/* Ensures that the switchover of a mirror loses no files (M21 in docs/mirror-rules.md).
  *
- * The target catches up while the primary still serves. The primary then stops and sends its last changes. If the next primary has not
- * received them, the old one publishes its last position, and no node with a lower position takes over. */
+ * The target catches up while the primary is still serving. The primary then stops and sends its last
+ * changes. If the next primary has not received them, the old one publishes its last position, and no node
+ * with a lower position takes over. */
 #include "resource/mirror_inside.h"
 
 #include "base/text.h"
@@ -9,12 +10,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#define SLOW_STOP                                                                                            \
-        span_s(1) /* after this, the primary may be killed before it has published its last position */
-#define LONGEST_WAIT span_s(60) /* to catch up: havend waits only 90 s for a stop to begin */
+#define SLOW_STOP span_s(1) /* A slower stop might be killed before it has published its last position. */
+/* The time to catch up. At shutdown, havend waits only 90 s for a stop to begin. */
+#define LONGEST_WAIT span_s(60)
 #define NO_STOP      "none"
 
-/* --- the target --- */
+/* --- The target --- */
 
 bool mirror_catches_up(struct resource *r, struct engine_epoch epoch)
 {
@@ -30,7 +31,8 @@ void mirror_catch_up_step(struct mirrored *m)
 {
         struct mirror_catch_up *c = &m->catch_up;
         instant since = instant_max(c->since, c->gave_up), now = instant_now();
-        /* a file that the service keeps rewriting can be read only after the service has stopped */
+        /* Wait only for published changes. A file that the service keeps rewriting can be read only after the
+         * service has stopped. */
         bool caught_up = instant_before(since, m->received);
 
         if (since.us == INSTANT_LONG_AGO.us)
@@ -53,7 +55,7 @@ void mirror_catch_up_step(struct mirrored *m)
         }
 }
 
-/* --- the last position of a primary that has stopped: "LINE VERSION NODE" --- */
+/* --- The note with the last position of a stopped primary: "LINE VERSION NODE" --- */
 
 static void note_name(const struct mirrored *m, char name[static MIRROR_NOTE])
 {
@@ -118,12 +120,12 @@ void mirror_stop_forget(const struct mirrored *m)
                 (void)put_note(m, NO_STOP);
 }
 
-/* --- the primary --- */
+/* --- The primary --- */
 
 void mirror_stop_begin(struct mirrored *m)
 {
         if (m->stop.led)
-                return; /* a stop that has failed is tried again */
+                return; /* This is a retry of a failed stop; keep its state. */
         bool led = m->admitted && m->said.opened != 0 && m->said.role != MIRROR_FAILED;
         m->stop = (struct mirror_stop){.led = led,
                                        .planned = led && m->planned && m->owner != m->r.world->setup.self,
@@ -131,14 +133,16 @@ void mirror_stop_begin(struct mirrored *m)
         m->admitted = false;
 }
 
-/* haven-mirror has ended its run. False: the result cannot be published yet. */
+/* Publishes the final position after haven-mirror has stopped being the primary. Returns false if the
+ * position is required but cannot be published yet. */
 static bool publish_result(struct mirrored *m)
 {
         const struct mirror_handover *h = &m->said.handover;
         bool known = m->heard && h->line != 0, gone = m->heard && m->said.role == MIRROR_FAILED;
         bool safe = known && h->heir;
 
-        if (gone || (known && h->all)) /* without its directory, this node has nothing to offer */
+        /* No other node needs to wait if all have caught up, or if this node has lost its directory. */
+        if (gone || (known && h->all))
                 mirror_stop_forget(m);
         else if (m->stop.planned &&
                  put_position(m, known ? h->line : m->said.opened, known ? h->version : MIRROR_UNPUBLISHED) <

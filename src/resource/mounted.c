@@ -1,5 +1,6 @@
-/* mounted.c - a disk that somebody mounts on a node that does not have its group. Two machines that write one file system destroy it, and
- * the next takeover fails there. The kernel says when its list of mounts changes, and that list names no disk that could hang. */
+/* Detects manual mounts of a shared disk on a standby node. Two machines that write to one file system
+ * destroy it, and such a mount also makes the next failover to this node fail. The kernel signals changes of
+ * the mount table, and reading the table accesses no disk that could hang. */
 #include "resource/mounted.h"
 
 #include "base/cover.h"
@@ -13,17 +14,19 @@
 #include <unistd.h>
 
 #define MOUNTS "/proc/self/mountinfo"
-#define PAUSE  span_s(1) /* a machine with containers mounts often */
+#define PAUSE  span_s(1) /* Batches changes, because a machine with containers mounts often. */
 
 struct mounted {
         struct resource *r;
         int fd;
-        bool inherited; /* it was configured when this haven-core started, so it may never have been probed */
+        /* The resource existed when this haven-core started, so it might never have been probed. */
+        bool inherited;
         struct loop_watch *watch;
         struct loop_timer *pause;
 };
 
-/* Where the disk is mounted, or "". Also notes whether that mount is read-only. */
+/* Writes the mount point of the device to `point`, or "" if it is not mounted. Also records whether that
+ * mount is read-only. */
 static void find(struct resource *r, char *point, size_t size)
 {
         struct mount_table t;
@@ -49,8 +52,9 @@ static bool is_configured(const struct config *c, const char *point)
         return false;
 }
 
-/* haven-mount refuses to hide a mount, and that must be known before the active node stops the group. haven's own file
- * systems do not count: a valid configuration has them unmounted by then. */
+/* Makes this node ineligible if mounting the file system would hide another mount. haven-mount refuses to do
+ * that, and the cluster must know before the active node stops the group. haven's own file systems do not
+ * count, because with a valid configuration they are unmounted by then. */
 static void check_mount_point(struct resource *r)
 {
         struct mount_table t;

@@ -1,12 +1,13 @@
-/* mounted.h - notices that the disk of a `filesystem` is mounted where its group is not. */
+/* Detects when the device of a `filesystem` resource is mounted on a node that does not run its group. */
 #pragma once
 
 #include "resource/kind.h"
 
 struct mounted;
 
-/* Says RESOURCE_EV_STRAY and _STRAY_GONE of `r` while that is stopped, and RESOURCE_EV_UNFIT while a mount below
- * its mount point would make the start fail. NULL: it cannot be watched, and nothing is said. */
+/* Starts to monitor the mount table for `r`. While `r` is stopped, reports RESOURCE_EV_STRAY and
+ * RESOURCE_EV_STRAY_GONE when its device is mounted and unmounted. Also reports RESOURCE_EV_UNFIT while a
+ * mount below its mount point would make the start fail. Returns NULL if monitoring is not possible. */
 struct mounted *mounted_new(struct resource *r);
-/* NULL is ignored. */
+/* Accepts NULL. */
 void mounted_free(struct mounted *m);

@@ -1,3 +1,4 @@
+/* Builds the parameters with which haven-core calls haven-nfs. */
 #include "resource/nfs.h"
 
 #include "base/ip.h"
@@ -10,11 +11,11 @@
 #include <string.h>
 
 #define PARAMETERS_MAX 13
-#define HOST_MAX       64 /* of a kernel, with its end */
+#define HOST_MAX       64 /* The maximum size of a host name, including the NUL. */
 
 struct parameters {
         size_t count;
-        char *text[PARAMETERS_MAX + 1]; /* NULL-terminated */
+        char *text[PARAMETERS_MAX + 1]; /* NULL-terminated. */
         bool failed;
 };
 
@@ -31,7 +32,7 @@ static void __attribute__((format(printf, 2, 3))) add(struct parameters *p, cons
         va_end(args);
 }
 
-/* "NAME=", and a line for each. */
+/* Adds the parameter `name`, whose value consists of `lines` separated by newlines. */
 static void add_lines(struct parameters *p, const char *name, char *const *lines)
 {
         size_t size = strlen(name) + 2, used;
@@ -49,7 +50,8 @@ static void add_lines(struct parameters *p, const char *name, char *const *lines
         p->text[p->count++] = text;
 }
 
-/* Where the clients are remembered: with the files, unless said otherwise. */
+/* Adds the directory for the server's client records. By default it lies on the group's file system, next to
+ * the exported files. */
 static void add_state(struct parameters *p, const struct program *of)
 {
         const struct config *c = of->r.world->setup.config;
@@ -100,7 +102,7 @@ static void add_all(struct parameters *p, const struct program *of)
         char record[PROGRAM_PATH], address[IP_TEXT] = "", host[HOST_MAX];
 
         program_record(of, "nfs", record);
-        /* the same on each node, and no other's */
+        /* The server name must be the same on all nodes, and differ from that of any other NFS server. */
         text_format(host, sizeof(host), "%08x-%s-%s", text_id(of->r.world->setup.config->cluster), c->name,
                     of->r.group);
         add_lines(p, "exports", c->argv);

@@ -1,8 +1,10 @@
-/* nfs.h - what the kind `nfs` has of its own: haven-nfs (src/nfs) is called as an agent is, so ocf.c does the rest. */
+/* The parts that are specific to the resource type `nfs`. haven-nfs (src/nfs) is called like an OCF agent, so
+ * ocf.c implements the rest. */
 #pragma once
 
 #include "agent/agent.h"
 #include "resource/program.h"
 
-/* NULL: no memory. The caller frees it with strings_free(). */
+/* Returns the environment for a call of haven-nfs, or NULL if memory runs out. The caller frees it with
+ * strings_free(). */
 char **nfs_environment(const struct program *p, const struct agent_call *call);

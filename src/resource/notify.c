@@ -1,3 +1,5 @@
+/* Exchanges the notifications of promotable agents between nodes, and builds the OCF_RESKEY_CRM_meta_notify_*
+ * variables for them. */
 #include "resource/notify.h"
 
 #include "base/text.h"
@@ -8,8 +10,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define PATIENCE      span_s(30) /* for the others to hear of it */
-#define PATIENCE_DOWN span_s(5)  /* the same where something has to end here */
+#define PATIENCE      span_s(30) /* How long to wait for the acknowledgments of the other nodes. */
+#define PATIENCE_DOWN span_s(5)  /* The shorter wait for a stop or demotion. */
 #define VARIABLES_MAX 64
 #define COPIES_TEXT   1200
 
@@ -32,7 +34,8 @@ static bool is_online(const struct resource *r, uint8_t node)
         return node == s->self || !s->is_silent(s->user, node);
 }
 
-/* How all stand, as far as that is known here. */
+/* Formats the roles of all instances as this node knows them: 'p' is promoted, 'u' unpromoted, and '-'
+ * stopped or offline. */
 static void describe(const struct resource *r, char text[static NOTIFY_BEFORE])
 {
         const struct config_group *g = group_of(r);
@@ -47,7 +50,7 @@ static void describe(const struct resource *r, char text[static NOTIFY_BEFORE])
         }
 }
 
-/* --- telling --- */
+/* --- Sending notifications --- */
 
 static void operation_name(const struct resource *r, const char *node, char name[static TOOLS_TEXT])
 {
@@ -125,7 +128,7 @@ bool notify_is_heard(const struct resource *r, const struct operation *o)
         return true;
 }
 
-/* --- hearing --- */
+/* --- Receiving notifications --- */
 
 bool notify_find(const struct resource *r, struct news *ret_news)
 {
@@ -156,7 +159,7 @@ void notify_heard(const struct resource *r, const struct news *n)
         put(r, name, n->serial);
 }
 
-/* --- the environment --- */
+/* --- Environment --- */
 
 struct list {
         char **text;
@@ -176,8 +179,9 @@ static void __attribute__((format(printf, 2, 3))) add(struct list *l, const char
         va_end(args);
 }
 
-/* The nodes that stood as one of `roles`, and the copy's name as often: "alpha beta". One blank where there is none:
- * agents compare with that. */
+/* Adds two variables for the instances whose role in `before` is one of `roles`. One lists the nodes, as in
+ * "alpha beta", and the other repeats the resource name for each node. An empty list is a single space,
+ * because agents compare with that. */
 static void add_copies(struct list *l, const struct resource *r, const char *what, const char *before,
                        const char *roles)
 {
@@ -235,9 +239,9 @@ char **notify_environment(const struct resource *r, const struct news *news)
         add(&l, "OCF_RESKEY_CRM_meta_globally_unique=false");
         add_copies(&l, r, "active", before, "up");
         add_copies(&l, r, "inactive", before, "-");
-        add_copies(&l, r, "master", before, "p"); /* so to older agents, */
+        add_copies(&l, r, "master", before, "p"); /* The role names for older agents. */
         add_copies(&l, r, "slave", before, "u");
-        add_copies(&l, r, "promoted", before, "p"); /* and so to newer ones */
+        add_copies(&l, r, "promoted", before, "p"); /* The role names for newer agents. */
         add_copies(&l, r, "unpromoted", before, "u");
         add_operation(&l, r, news);
         if (!l.failed)

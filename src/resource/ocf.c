@@ -1,12 +1,13 @@
-/* ocf.c - the kind `ocf`: an OCF resource agent, run unmodified (agent/agent.h, program.h); and `filesystem`,
- * `nfs` and `gluster`, whose agents are haven's own.
+/* The resource type `ocf`, which runs an unmodified OCF resource agent (agent/agent.h, program.h). Also
+ * implements `filesystem`, `nfs` and `gluster`, whose agents are haven's own helpers.
  *
- * What runs may be no process at all: a file system that is mounted, a rule in the kernel. So the agent has
- * the last word about it, and nothing counts as stopped because its cgroup is empty. What is left there after
- * a stop that works is killed: to many an agent a server is gone with its first process, while others of it
- * still hold the port.
+ * Such a resource need not be a process; it can be a mounted file system or a rule in the kernel. Only the
+ * agent can therefore say whether it is running, and an empty cgroup does not prove that it has stopped.
+ * Processes that remain in the cgroup after a successful stop are killed. Many agents consider a server
+ * stopped once its main process has exited, although other processes still hold its port.
  *
- * An answer counts when the agent has ended. Servers inherit its standard output, which may never end. */
+ * An action is complete when the agent exits, not when its output ends, because servers inherit the agent's
+ * standard output and can keep it open. */
 #include "agent/agent.h"
 #include "base/text.h"
 #include "resource/filesystem.h"
@@ -24,21 +25,21 @@
 #include <string.h>
 #include <sys/wait.h>
 
-#define CHECK_LOOK span_s(2) /* how often is looked how far the check of a file system is */
-#define WRITE_LOOK span_s(5) /* a disk that takes nothing for so long while it is unmounted is stuck */
+#define CHECK_LOOK span_s(2) /* The interval at which the progress of fsck is read. */
+#define WRITE_LOOK span_s(5) /* An unmount that writes nothing for this long is considered stuck. */
 
 struct ocf {
         struct program p;
-        struct find *find; /* what is to be done next looks for the agent */
+        struct find *find; /* The running check that the agent exists, which precedes each operation. */
         struct ocf_advice *advice;
-        find_done_fn *deferred;  /* the next step, which waits for the recommended timeout */
-        char **new_parameters;   /* to be applied by reload-agent; NULL: none */
-        struct mounted *mounted; /* of a file system; may be NULL */
-        struct storage *storage; /* NULL for the type `ocf` */
-        bool broken;             /* found, but not in order */
-        bool degraded;           /* and that was told */
-        instant began;           /* of a start, but for the check of a file system */
-        uint64_t written;        /* see filesystem_is_written() */
+        find_done_fn *deferred;  /* The next step, which waits for the recommended timeout. */
+        char **new_parameters;   /* The parameters that reload-agent is to apply, or NULL. */
+        struct mounted *mounted; /* The mount monitor of a file system; may be NULL. */
+        struct storage *storage; /* NULL for the type `ocf`. */
+        bool broken;             /* The probe found the resource in a failed state. */
+        bool degraded;           /* The resource is degraded, and this has been reported. */
+        instant began;           /* When the start began, or when fsck was last seen running. */
+        uint64_t written;        /* See filesystem_is_written(). */
         char path[AGENT_PATH];
         struct prerequisites *prerequisites;
         struct ocf_probe probe;
@@ -54,7 +55,7 @@ static bool is_filesystem(const struct program *p)
         return p->r.config.kind == RESOURCE_FILESYSTEM;
 }
 
-/* Whose agent is a program of ours. */
+/* The resource types whose agent is one of haven's own programs. */
 static const struct {
         const char *program;
         char **(*environment)(const struct program *p, const struct agent_call *call);
@@ -84,7 +85,8 @@ static enum program_action current_action(const struct resource *r)
                                                : PROGRAM_LOOK;
 }
 
-/* Agents lie on a disk that may hang. */
+/* Checks in a worker thread that the agent exists, because its disk might hang, and then calls `on_found`. If
+ * the operation needs the agent's recommended timeout, waits for that first. */
 static void seek(struct ocf *o, find_done_fn *on_found)
 {
         ocf_probe_cancel(&o->probe);
@@ -94,7 +96,7 @@ static void seek(struct ocf *o, find_done_fn *on_found)
                 return;
         }
         int error = find_program(o->p.r.world->setup.loop, o->path, on_found, o, &o->find);
-        if (error) /* then it is seen when it is run */
+        if (error) /* Skip the check. A missing agent is then detected when it is run. */
                 on_found(o, 0);
 }
 
@@ -116,7 +118,7 @@ static void ready(struct resource *r, bool wanted, bool held)
                 ocf_advice_ask(of(r)->advice);
 }
 
-/* ---- judging ---- */
+/* ---- Interpreting results ---- */
 
 static enum program_answer judge(const struct program *p, const struct action_result *look)
 {
@@ -148,7 +150,7 @@ static const char *explain(const struct program *p, enum program_action action,
                              result->output, result->text, text);
 }
 
-/* ---- running ---- */
+/* ---- Running the agent ---- */
 
 static span limit(const struct program *p, enum program_action action)
 {
@@ -182,7 +184,8 @@ static int call(struct program *p, enum program_action action, struct action_wan
         return error;
 }
 
-/* The recommended timeout also applies to a start or stop that had to begin without it. */
+/* Called when the agent's metadata has arrived or is overdue. The recommended timeout also applies to a start
+ * or stop that had to begin without it. */
 static void on_advice(void *user)
 {
         struct ocf *o = user;
@@ -196,7 +199,7 @@ static void on_advice(void *user)
                 seek(o, o->deferred);
 }
 
-/* ---- starting ---- */
+/* ---- Starting ---- */
 
 static void on_found_to_start(void *user, int error)
 {
@@ -213,7 +216,8 @@ static void on_found_to_start(void *user, int error)
                                      ? "; check that the package resource-agents is installed on this node"
                                      : "");
         else if (!o->broken || program_run(&o->p, PROGRAM_PREPARING, PROGRAM_STOP) != 0)
-                program_run_start(&o->p); /* after a stop of what is left of it */
+                /* For a broken resource, answered() does this after a cleanup stop. */
+                program_run_start(&o->p);
 }
 
 static void start(struct resource *r)
@@ -239,7 +243,7 @@ static void on_start_done(struct ocf *o, const struct action_result *result)
                 filesystem_show(&o->p, result);
 }
 
-/* ---- looking ---- */
+/* ---- Probing ---- */
 
 static void tell_degraded(struct program *p, const struct action_result *result)
 {
@@ -259,11 +263,13 @@ static void tell_degraded(struct program *p, const struct action_result *result)
         else if (!degraded)
                 resource_say(&p->r, RESOURCE_EV_NOTE, "no longer degraded");
         o->degraded = degraded;
-        text_copy(p->r.text, sizeof(p->r.text), text); /* how, may be another thing by now */
+        /* The reason can change while the resource stays degraded. */
+        text_copy(p->r.text, sizeof(p->r.text), text);
 }
 
-/* What was here, and is not known to be gone, is broken: it is stopped before it is started again. On a standby node
- * the agent may be unusable, and the stop that follows decides. */
+/* Handles a probe that found neither a running nor a stopped resource. On the owner, the resource counts as
+ * failed, so it is stopped before it is started again. On a standby node, the agent might merely be unusable,
+ * and the stop that follows decides. */
 static void found_broken(struct ocf *o, const char *text)
 {
         o->p.step = PROGRAM_IDLE;
@@ -317,7 +323,7 @@ static void on_looked(struct ocf *o, const struct action_result *result)
         }
 }
 
-/* ---- stopping ---- */
+/* ---- Stopping ---- */
 
 static void stopped(struct program *p)
 {
@@ -345,7 +351,10 @@ static void on_found_to_stop(void *user, int error)
                         "cannot run its agent %s: %s; reinstall the agent, because only the agent can stop the resource",
                         o->path, strerror(-error));
                 program_stop_failed(p, text);
-        } else if (seen || is_filesystem(p)) { /* one is busy also where nothing is mounted that we see */
+        } else if (
+                seen ||
+                is_filesystem(
+                        p)) { /* Always stop a file system, because its device can be busy even without a visible mount. */
                 program_run_stop(p);
         } else {
                 program_stop_look(p);
@@ -371,8 +380,8 @@ static void stop(struct resource *r)
         program_stop(r);
 }
 
-/* Whether the agent has refused both the probe and the stop because it is not installed or configured on this node, and
- * the resource was never seen running. Such an agent cannot have started anything. */
+/* Returns true if the agent has refused both the probe and the stop because it is not installed or configured
+ * on this node, and the resource was never seen running. Such an agent cannot have started anything. */
 static bool never_ran(const struct ocf *o, const struct action_result *stop_result)
 {
         int code = program_exit(stop_result);
@@ -421,7 +430,8 @@ static bool expired(struct resource *r)
 
         if (r->state == RESOURCE_LOOKING)
                 seek_no_more(of(r));
-        if (r->state == RESOURCE_STOPPING && !p->killed && of(r)->find) { /* it is not known how to stop it */
+        /* The check for the agent hangs, so the stop action cannot run. */
+        if (r->state == RESOURCE_STOPPING && !p->killed && of(r)->find) {
                 seek_no_more(of(r));
                 return program_expired(r);
         }
@@ -441,7 +451,7 @@ static bool expired(struct resource *r)
         return true;
 }
 
-/* ---- changed settings ---- */
+/* ---- Changed settings ---- */
 
 static bool can_reload(const struct resource *r, const struct config_resource *config)
 {
@@ -459,7 +469,7 @@ static bool reload(struct program *p)
         return true;
 }
 
-/* The key of a disk is wanted when that is opened the next time. */
+/* Applies changed settings. A new key for an encrypted disk takes effect the next time the disk is opened. */
 static int renew(struct resource *r, const struct config_resource *config)
 {
         char **key_command = strings_copy(config->argv);

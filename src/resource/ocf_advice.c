@@ -1,3 +1,5 @@
+/* Runs `haven-agent times` in the background, and stores the timeouts and reloadable parameters that it
+ * prints. */
 #include "resource/ocf_advice.h"
 
 #include "agent/agent.h"
@@ -10,10 +12,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define ANSWER   span_s(60) /* haven-agent has a shorter limit for the agent */
-#define WAIT     span_s(5)  /* longest delay of an action that needs a recommended timeout */
+#define ANSWER   span_s(60) /* The time limit for haven-agent, whose own limit for the agent is shorter. */
+#define WAIT     span_s(5)  /* The longest delay of an action that needs a recommended timeout. */
 #define INTERVAL span_s(10)
-#define LEAST    span_s(1) /* looks that follow each other faster are a slip in the agent */
+#define LEAST    span_s(1) /* A shorter timeout or interval is assumed to be an error in the agent. */
 
 #define RELOADABLE "\nreloadable "
 
@@ -29,8 +31,8 @@ struct ocf_advice {
         void *user;
         bool asked, pending;
         bool failed_quickly;
-        char *reloadable; /* comma-separated names; NULL: none */
-        bool slow;        /* the running query has taken longer than WAIT */
+        char *reloadable; /* Comma-separated parameter names; NULL without reload-agent. */
+        bool slow;        /* The running query has taken longer than WAIT. */
         span timeout[PROGRAM_ACTIONS];
         span interval;
 };
@@ -134,10 +136,10 @@ void ocf_advice_ask_again(struct ocf_advice *a)
 
         a->asked &= !repeats;
         ocf_advice_ask(a);
-        a->pending &= !repeats; /* metadata that is never readable must not delay every start */
+        a->pending &= !repeats; /* Metadata that is never readable must not delay every start. */
 }
 
-/* Zero: the agent's recommendation applies. */
+/* Returns the configured timeout, or zero if the agent's recommendation applies. */
 static span configured_timeout(const struct config_resource *c, enum program_action action)
 {
         return action == PROGRAM_START  ? c->start_timeout

@@ -1,3 +1,4 @@
+/* Probes an OCF agent periodically on standby nodes, and raises a problem if the agent cannot work there. */
 #include "resource/ocf_probe.h"
 
 #include "agent/agent.h"
@@ -10,7 +11,7 @@
 #define RETRY           span_s(20)
 #define TIMEOUT_MIN     span_s(20)
 #define SLOW_FAILURE    span_s(8)
-#define MISSING_COMMAND "couldn't find command: " /* from check_binary in the agents' shell library */
+#define MISSING_COMMAND "couldn't find command: " /* Printed by check_binary in the agents' shell library. */
 
 static const struct problem_type agent_cannot_run = {
         .code = "agent-cannot-run",
@@ -26,7 +27,7 @@ static const struct problem_type agent_probe_failed = {
         .remedy = "find out on that node why the agent's monitor action hangs or cannot be started",
 };
 
-/* Whether anything starts before the resource, and might provide what the agent misses. */
+/* Returns true if anything starts before the resource, and might provide what the agent is missing. */
 static bool has_predecessor(const struct resource *r)
 {
         const struct config *config = r->world->setup.config;
@@ -39,7 +40,8 @@ static bool has_predecessor(const struct resource *r)
                !resource_is(r, &g->resource[0]);
 }
 
-/* A command outside the system's directories may be on shared storage. */
+/* Returns true if the agent reports a missing command that belongs in the system's directories. A command
+ * elsewhere might be on shared storage. */
 static bool misses_system_command(const char *output)
 {
         const char *name = strstr(output, MISSING_COMMAND);
@@ -57,7 +59,7 @@ void ocf_probe_time(struct ocf_probe *probe)
         probe->began = instant_now();
 }
 
-/* An agent may take twice as long as its slowest probe that has returned a result. */
+/* Updates the time that a probe may take: twice as long as the slowest probe that has returned a result. */
 static void learn_duration(struct ocf_probe *probe, const struct action_result *result)
 {
         if (probe->is_timed && !result->cut_short && !result->timed_out)
@@ -95,7 +97,8 @@ static void on_probed(void *user, const struct action_result *result)
         ocf_probe_record(probe, result);
 }
 
-/* The probe runs outside the resource's cgroup, where a stop would take it for a remaining process. */
+/* Starts a probe. It runs outside the resource's cgroup, because a stop would mistake it for a leftover
+ * process there. */
 static int start_probe(struct ocf_probe *probe)
 {
         const struct program *p = probe->program;
@@ -106,7 +109,7 @@ static int start_probe(struct ocf_probe *probe)
                                         .timeout = span_max(p->how->limit(p, PROGRAM_LOOK), TIMEOUT_MIN),
                                         .node = setup->config->node[setup->self].name};
 
-        config.check_level = 0; /* higher levels may write */
+        config.check_level = 0; /* Higher check levels might write data. */
         agent_make_notes();
         ocf_probe_time(probe);
         struct action_want want = {.argv = (char *[]){(char *)probe->agent, "monitor", NULL},
@@ -118,7 +121,8 @@ static int start_probe(struct ocf_probe *probe)
         return error;
 }
 
-/* Many agents have a timeout that is too long to wait for. Such a probe is reported, but may still finish. */
+/* Raises a problem and returns true if the probe is taking unusually long. Many agents have a timeout that is
+ * too long to wait for. The probe is still allowed to finish. */
 static bool report_hang(const struct ocf_probe *probe, const struct problem_sink *to)
 {
         const struct readiness *check = &probe->readiness;

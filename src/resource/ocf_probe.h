@@ -1,7 +1,8 @@
-/* ocf_probe.h - the readiness check that asks an OCF agent whether it can work on a node where its resource is stopped.
+/* The readiness check that asks an OCF agent whether it can work on a node where its resource is stopped.
  *
- * The check uses the probe (a monitor action with interval 0), which an agent must answer on any node. It does not use
- * validate-all: some agents change configuration files in that action, and many expect shared storage to be mounted. */
+ * The check uses the probe (a monitor action with interval 0), which an agent must answer on any node. It
+ * does not use validate-all: some agents change configuration files in that action, and many expect shared
+ * storage to be mounted. */
 #pragma once
 
 #include "problem/readiness.h"
@@ -10,11 +11,11 @@
 /* Set `program` and `agent`, and leave the other members zero. */
 struct ocf_probe {
         const struct program *program;
-        const char *agent; /* path */
+        const char *agent; /* The path of the agent. */
 
         struct readiness readiness;
         struct action *action;
-        bool is_timed; /* `began` is the start of the probe whose result comes next */
+        bool is_timed; /* `began` is the start of the probe whose result comes next. */
         instant began;
 };
 
@@ -22,7 +23,7 @@ struct ocf_probe {
 void ocf_probe_check(struct ocf_probe *probe, const struct problem_sink *to);
 /* Marks the start of a probe that is run for another reason, to learn how long the agent takes. */
 void ocf_probe_time(struct ocf_probe *probe);
-/* Takes the result of a probe that was run for another reason, which postpones the next one. */
+/* Records the result of a probe that was run for another reason, which postpones the next readiness probe. */
 void ocf_probe_record(struct ocf_probe *probe, const struct action_result *result);
 /* Terminates a running probe, because another action is about to begin. */
 void ocf_probe_cancel(struct ocf_probe *probe);

@@ -1,3 +1,5 @@
+/* Decides whether changed parameters of an OCF resource are reloadable, and runs the action reload-agent for
+ * ocf.c. */
 #include "resource/ocf_reload.h"
 
 #include "agent/agent.h"
@@ -15,7 +17,7 @@ static bool contains(char *const *list, const char *entry)
         return false;
 }
 
-/* Whether every parameter of `a` is reloadable, or has the same value in `b`. */
+/* Returns true if every parameter of `a` is reloadable or has the same value in `b`. */
 static bool keeps_fixed_parameters(const struct ocf_advice *advice, char *const *a, char *const *b)
 {
         for (; a && *a; a++)

@@ -1,9 +1,10 @@
-/* ocf_reload.h - applies changed parameters to a running OCF resource with the agent's action reload-agent. */
+/* Applies changed parameters to a running OCF resource with the agent's action reload-agent. */
 #pragma once
 
 #include "resource/ocf_advice.h"
 
-/* Whether `config` differs from the resource's definition only in reloadable parameters. */
+/* Returns true if the resource is started, and `config` differs from its definition only in reloadable
+ * parameters. */
 bool ocf_reload_is_possible(const struct resource *r, const struct ocf_advice *advice,
                             const struct config_resource *config);
 /* Replaces `*pending` with a copy of the parameters of `config`, or with NULL if the resource has them already. Returns 0 or

@@ -1,4 +1,5 @@
-/* Schedules the probes of prerequisites, and finds out what other resources provide. */
+/* Schedules the probes of prerequisites on worker threads, and determines which paths other resources
+ * provide. */
 #include "resource/prerequisites.h"
 
 #include "base/text.h"
@@ -14,13 +15,13 @@
 
 #define INTERVAL        span_s(20)
 #define CHECK_USERS_MAX 64
-#define THREADS_MAX     8 /* a hung disk or name service cannot hold more threads than this */
+#define THREADS_MAX     8 /* A hung disk or name service cannot tie up more threads than this. */
 
 struct job {
-        struct job *next;            /* in the queue */
-        struct prerequisites *owner; /* NULL if the resource is gone */
+        struct job *next;            /* The next job in the queue. */
+        struct prerequisites *owner; /* NULL if the resource has been freed. */
         uv_loop_t *loop;
-        struct beside *thread; /* NULL while the job is queued */
+        struct beside *thread; /* NULL while the job is queued. */
         struct prerequisites_probe probe;
 };
 
@@ -29,7 +30,8 @@ struct prerequisites {
         struct job *job;
 };
 
-/* The limit applies to the process, because a hung thread can outlive its resource and its engine. */
+/* The queue and the thread count are global, because a hung thread can outlive its resource and its
+ * engine. */
 static struct job *queue;
 static int thread_count;
 
@@ -70,9 +72,10 @@ static const struct problem_type *const problem_of[] = {
         [PREREQUISITE_UNIT_PROGRAM] = &program_unusable,
 };
 
-/* ---- what other resources provide ---- */
+/* ---- Paths that other resources provide ---- */
 
-/* The directory of a systemd mount unit: "srv-my\x2ddata.mount" mounts /srv/my-data. */
+/* Writes the mount point of a systemd mount unit to `path`. For example, "srv-my\x2ddata.mount" mounts
+ * /srv/my-data. Does nothing for other units. */
 static void mount_unit_directory(const char *unit, char path[static PATH_MAX])
 {
         const char *end = strrchr(unit, '.');
@@ -91,7 +94,8 @@ static void mount_unit_directory(const char *unit, char path[static PATH_MAX])
         *path = '\0';
 }
 
-/* Whether the resource mounts or fills a directory that is known from the configuration. */
+/* Returns true if the resource mounts or fills a directory that is known from the configuration, and writes
+ * that directory to `path`. */
 static bool provides_directory(const struct config_resource *c, char path[static PATH_MAX])
 {
         path[0] = '\0';
@@ -146,7 +150,8 @@ static bool add_mount_point(struct prerequisites_probe *probe, size_t *count, co
         return list[(*count)++];
 }
 
-/* Considers the resources before `r` in its group, and those of all other groups. */
+/* Records in `probe` which directories other resources provide. Considers the resources before `r` in its
+ * group, and those of all other groups. Returns false if memory runs out. */
 static bool find_providers(struct prerequisites_probe *probe, const struct resource *r)
 {
         const struct config *config = r->world->setup.config;
@@ -173,7 +178,7 @@ static bool find_providers(struct prerequisites_probe *probe, const struct resou
         return true;
 }
 
-/* ---- jobs ---- */
+/* ---- Jobs ---- */
 
 static void job_free(void *user)
 {
@@ -237,7 +242,8 @@ static void on_probed(void *user)
         start_queued_jobs();
 }
 
-/* A job for which no thread can be created stays in the queue, and its check becomes unknown. */
+/* Starts queued jobs, up to THREADS_MAX. A job for which no thread can be created stays in the queue, and the
+ * result of its check becomes unknown. */
 static void start_queued_jobs(void)
 {
         while (queue && thread_count < THREADS_MAX) {
@@ -255,7 +261,7 @@ static void start_queued_jobs(void)
         }
 }
 
-/* The pointer that refers to `job` in the queue; for NULL, the end of the queue. */
+/* Returns the link that points to `job` in the queue, or the end of the queue if `job` is NULL. */
 static struct job **queue_position(const struct job *job)
 {
         struct job **at = &queue;
@@ -292,7 +298,8 @@ struct problem *prerequisites_check(struct prerequisites **check, const struct r
         return readiness_report(&p->readiness, to);
 }
 
-/* Raises a warning, because the list does not keep a group from running. It counts as a resource that starts last. */
+/* Checks prerequisites that do not keep a group from running, and therefore raises only a warning. The list
+ * is treated like a resource that starts last in the group. */
 static void check_as_warning(struct prerequisites **check, struct resource_world *world, const char *group,
                              const struct prerequisite *list, size_t count, const struct problem_sink *to)
 {

@@ -1,4 +1,5 @@
-/* Examines programs, users, directories, devices and files. Runs in a worker thread. */
+/* Checks that the programs, users, directories, devices and files of a resource are usable. This code runs in
+ * a worker thread of haven-core. */
 #include "resource/prerequisites_probe.h"
 
 #include "base/text.h"
@@ -16,23 +17,23 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#define SYMLINKS_MAX    40  /* the kernel's limit */
-#define SCRIPT_HEAD     256 /* how much of the first line the kernel reads */
+#define SYMLINKS_MAX    40  /* The kernel's limit. */
+#define SCRIPT_HEAD     256 /* The number of bytes that the kernel reads for the "#!" line. */
 #define USER_GROUPS_MAX 256
 
 /* The user who runs the resource. */
 struct account {
-        const char *name; /* USER or USER:GROUP; NULL: the user of havend */
+        const char *name; /* USER or USER:GROUP; NULL for the user of havend. */
         uid_t uid;
         gid_t gid;
-        bool has_unknown_path; /* the PATH is not that of the probe's environment */
+        bool has_unknown_path; /* The program will not get the PATH of the probe's environment. */
 };
 
 struct lookup {
-        int error;           /* an errno */
-        bool skipped;        /* the path leads to a file system of another resource */
-        bool parent_exists;  /* only the last component is missing */
-        char path[PATH_MAX]; /* without symbolic links, up to the component at which the lookup ended */
+        int error;           /* A positive errno, or 0. */
+        bool skipped;        /* The path leads to a file system of another resource. */
+        bool parent_exists;  /* Only the last component is missing. */
+        char path[PATH_MAX]; /* The resolved path, up to the component at which the lookup ended. */
         struct stat status;
 };
 
@@ -77,14 +78,15 @@ static bool is_member(const struct account *a, gid_t group)
 
         text_format(user, sizeof(user), "%.*s", (int)strcspn(a->name, ":"), a->name);
         if (getgrouplist(user, a->gid, groups, &count) == -1)
-                return true; /* too many groups to rule it out */
+                return true; /* The user has too many groups to rule out membership. */
         for (int i = 0; i < count; i++)
                 if (groups[i] == group)
                         return true;
         return false;
 }
 
-/* Whether the user may execute the file or search the directory. Access control lists are left to the kernel. */
+/* Returns true if the user may execute the file or search the directory. Access control lists are not
+ * evaluated: a file that has one is assumed to be accessible. */
 static bool may_execute(const struct account *a, const struct lookup *l)
 {
         mode_t mode = l->status.st_mode;
@@ -97,7 +99,8 @@ static bool may_execute(const struct account *a, const struct lookup *l)
                getxattr(l->path, "system.posix_acl_access", NULL, 0) > 0;
 }
 
-/* Replaces the symbolic link at the end of l->path by its target, which is put before `rest`. Returns an errno. */
+/* Resolves the symbolic link at the end of l->path. Removes the link from l->path, and writes its target
+ * followed by `rest` to `remaining`. Returns 0 or a positive errno. */
 static int expand_symlink(struct lookup *l, const char *rest, char remaining[static PATH_MAX])
 {
         char target[PATH_MAX];
@@ -112,7 +115,7 @@ static int expand_symlink(struct lookup *l, const char *rest, char remaining[sta
         return 0;
 }
 
-/* Resolves the path one component at a time, so that it never enters one of the mount points. */
+/* Resolves the path one component at a time, so that the lookup never enters one of `mount_points`. */
 static void look_up(const char *path, char *const *mount_points, const struct account *a, struct lookup *l)
 {
         char remaining[PATH_MAX];
@@ -143,7 +146,8 @@ static void look_up(const char *path, char *const *mount_points, const struct ac
         }
 }
 
-/* Whether the directory that should contain the missing l->path has other entries, unlike an unused mount point. */
+/* Returns true if the directory that should contain the missing l->path has other entries, unlike an unused
+ * mount point. */
 static bool has_siblings(const struct lookup *l)
 {
         char parent[PATH_MAX];
@@ -160,7 +164,7 @@ static bool has_siblings(const struct lookup *l)
         return found;
 }
 
-/* Whether a resource that starts earlier can be expected to provide the missing path. */
+/* Returns true if a resource that starts earlier can be expected to provide the missing path. */
 static bool appears_later(const struct prerequisites_probe *p, const struct lookup *l, bool is_program)
 {
         struct lookup mount_point;
@@ -212,7 +216,8 @@ static bool is_in_search_path(const struct prerequisites_probe *p, const struct 
         for (; *at; at += strspn(at, ":")) {
                 size_t n = strcspn(at, ":");
                 if (at[0] != '/')
-                        return true; /* depends on the working directory */
+                        /* A relative entry depends on the working directory, so assume success. */
+                        return true;
                 text_format(path, sizeof(path), "%.*s/%s", (int)n, at, name);
                 find_executable(p, a, path, &l);
                 if (!l.error)
@@ -222,7 +227,7 @@ static bool is_in_search_path(const struct prerequisites_probe *p, const struct 
         return false;
 }
 
-/* `line` is the first line of the script, after "#!". */
+/* Checks the interpreter of a script. `line` is the first line of the script, after "#!". */
 static bool check_interpreter(struct prerequisites_probe *p, const struct account *a, const char *script,
                               char *line)
 {
@@ -256,11 +261,12 @@ static bool check_program(struct prerequisites_probe *p, const struct account *a
         if (l.error)
                 return fail(p, "cannot run %s%s%s: %s", path, a->name ? " as user " : "",
                             a->name ? a->name : "", strerror(l.error));
-        /* A script that unmounts a file system may kill every process that has a file open on it. */
+        /* Do not open a file that might be on a file system of the group. A script that unmounts a file
+         * system might kill every process that has a file open on it. */
         if (l.skipped || (p->has_unknown_provider && p->is_active && !is_system_path(l.path)))
                 return true;
         int fd = open(l.path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
-        if (fd == -1) /* a binary can be executable without being readable */
+        if (fd == -1) /* A binary can be executable without being readable. */
                 return errno == EACCES || fail(p, "cannot read %s: %s", path, strerror(errno));
         ssize_t n = read(fd, head, SCRIPT_HEAD);
         int error = errno;

@@ -1,4 +1,4 @@
-/* prerequisites_probe.h - the part of the prerequisite check that may block. Only prerequisites.c uses it. */
+/* The part of the prerequisite check that can block. Only prerequisites.c uses it, from a worker thread. */
 #pragma once
 
 #include "problem/problem.h"
@@ -7,13 +7,14 @@
 struct prerequisites_probe {
         struct prerequisite *list;
         size_t count;
-        char **mount_points; /* of other resources; NULL-terminated */
-        char **environment;  /* of the resource, for its PATH; NULL-terminated */
-        /* A script, agent, unit or process starts first, and may mount or create something that haven does not know. */
+        char **mount_points; /* The directories that other resources provide; NULL-terminated. */
+        char **environment;  /* The resource's environment, for its PATH; NULL-terminated. */
+        /* A script, agent, unit or process starts first, and might mount or create paths that haven does not
+         * know. */
         bool has_unknown_provider;
-        bool is_active; /* the resource's group, or one that starts before it, is not idle on this node */
+        bool is_active; /* The resource's group, or one that starts before it, is not idle on this node. */
 
-        const struct prerequisite *unmet; /* the result; NULL if all are met */
+        const struct prerequisite *unmet; /* The result: the first unmet prerequisite, or NULL. */
         char cause[PROBLEM_TEXT_SIZE];
 };
 

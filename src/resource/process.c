@@ -1,9 +1,10 @@
-/* process.c - the kind `process`: a command that haven runs itself, under haven-guard (guard_main.c), in
- * a cgroup, so that nothing of it survives a stop or the death of the supervisor.
+/* The resource type `process`: a command that haven runs itself. The command runs under haven-guard
+ * (guard_main.c) and in a cgroup, so that none of its processes survives a stop or the exit of the
+ * supervisor.
  *
- * The command must stay in the foreground: when it ends, the resource has ended, and with it everything it
- * started. It outlives the core: RUN_DIR/process.GROUP.NAME holds its guard's pid and start time (field 22 of
- * /proc/PID/stat), by which the next core finds it. */
+ * The command must stay in the foreground. When it exits, the resource has ended, and all processes that it
+ * started are killed. The command does survive a restart of haven-core. The new haven-core finds it through
+ * RUN_DIR/process.GROUP.NAME, which holds the guard's PID and start time (field 22 of /proc/PID/stat). */
 #include "base/file.h"
 #include "base/log.h"
 #include "base/privilege.h"
@@ -28,35 +29,35 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define KILL_GRACE  span_s(5) /* for SIGKILL to do its work; longer means stuck in the kernel */
-#define ASK_AGAIN   span_s(1) /* and then after twice as long each time */
+#define KILL_GRACE  span_s(5) /* A process that survives SIGKILL this long is stuck in the kernel. */
+#define ASK_AGAIN   span_s(1) /* The first delay before the stop signal is repeated; it then doubles. */
 #define RECORD_SIZE 64
 #define ARGV_OWN    16
 
 enum phase {
-        ABSENT,   /* nothing of it is there, as far as we know */
-        CLEARING, /* a start waits until what a former one left behind is gone */
-        RUNNING,  /* the guard is there */
-        SWEEPING, /* a stop: the guard is gone, the last of its cgroup is dying */
+        ABSENT,   /* No process is known to exist. */
+        CLEARING, /* A start waits until the leftover processes of an earlier run are gone. */
+        RUNNING,  /* The guard is running. */
+        SWEEPING, /* During a stop: the guard has exited, and the rest of its cgroup is being killed. */
 };
 
 struct process {
         struct resource r;
         enum phase phase;
-        pid_t pid; /* the guard's */
+        pid_t pid; /* The PID of the guard. */
         int pidfd;
-        struct find *find;   /* a start, or what goes before it, looks for its program */
-        bool sought_early;   /* that look began before the start */
-        instant found_until; /* an early look has found it: a start before then makes no other */
+        struct find *find;   /* The running check that the program exists. */
+        bool sought_early;   /* That check began before the start. */
+        instant found_until; /* Until then, a start can rely on the success of an early check. */
         struct loop_watch *ended;
         struct resource_cgroup_await *emptied;
-        struct loop_timer *remind; /* to ask it again to end, */
-        span pause;                /* after so long */
-        bool killed;               /* this stop has come to SIGKILL */
-        bool kill_denied;          /* the last attempt to kill the command was not permitted */
+        struct loop_timer *remind; /* Repeats the stop signal. */
+        span pause;                /* The delay before the next repetition. */
+        bool killed;               /* This stop has escalated to SIGKILL. */
+        bool kill_denied;          /* The last attempt to kill the command was not permitted. */
         struct prerequisites *prerequisites;
         char cgroup[CGROUP_PATH];
-        char log_name[2 * NAME_SIZE]; /* GROUP/NAME */
+        char log_name[2 * NAME_SIZE]; /* GROUP/NAME. */
         char record[PATH_MAX];
 };
 
@@ -108,9 +109,10 @@ static void done(struct resource *r)
         prerequisites_free(of(r)->prerequisites);
 }
 
-/* ---- the record, and finding again what a former core started ---- */
+/* ---- The PID record, and adoption after a restart of haven-core ---- */
 
-/* Not synced: the directory lives as long as the boot, and so do the processes. */
+/* Writes the guard's PID and start time. The file is not synced, because neither the run directory nor the
+ * processes survive a reboot. */
 static int write_record(const struct process *p)
 {
         char fresh[PATH_MAX + 8], text[RECORD_SIZE];
@@ -127,8 +129,8 @@ static int write_record(const struct process *p)
         return error;
 }
 
-/* Opens the recorded guard if that very process still runs, in our cgroup. Returns 1 if it does, 0 if it does not, and a
- * negative errno if that cannot be determined. */
+/* Opens a pidfd for the recorded guard if that same process is still running in the resource's cgroup.
+ * Returns 1 if it is, 0 if it is not, and a negative errno if that cannot be determined. */
 static int find_recorded(struct process *p)
 {
         char text[RECORD_SIZE];
@@ -142,9 +144,10 @@ static int find_recorded(struct process *p)
         if (sscanf(text, "%d %llu", &pid, &ticks) != 2 || pid <= 1)
                 return 0;
         int fd = (int)syscall(SYS_pidfd_open, pid, 0);
-        if (fd == -1) /* EINVAL and ENOENT: the number now belongs to a thread */
+        if (fd == -1) /* EINVAL and ENOENT mean that the PID now belongs to a thread. */
                 return errno == ESRCH || errno == EINVAL || errno == ENOENT ? 0 : -errno;
-        /* asked after the descriptor is held: the pid cannot come to mean another one now */
+        /* Check the identity only after opening the pidfd, so that PID reuse cannot make the pidfd refer to
+         * another process. */
         if (process_started(pid) != ticks || (p->cgroup[0] && !resource_cgroup_contains(p->cgroup, pid))) {
                 close(fd);
                 return 0;
@@ -182,9 +185,9 @@ static void look(struct resource *r)
         resource_say(r, RESOURCE_EV_PRESENT, "pid %d", p->pid);
 }
 
-/* ---- start ---- */
+/* ---- Starting ---- */
 
-/* Whether our standard error is systemd's journal: systemd.exec(5), JOURNAL_STREAM. */
+/* Returns true if standard error is connected to the journal. See JOURNAL_STREAM in systemd.exec(5). */
 static bool writes_to_journal(void)
 {
         const char *stream = getenv("JOURNAL_STREAM");
@@ -222,7 +225,7 @@ static char **guard_argv(const struct process *p, bool namespaces)
                 argv[i++] = "-l";
                 argv[i++] = (char *)p->log_name;
         }
-        argv[i++] = "-g"; /* descriptors as spawn_guard() lays them out */
+        argv[i++] = "-g"; /* The descriptor numbers must match spawn_guard(). */
         argv[i++] = "4";
         argv[i++] = "3";
         argv[i++] = "--";
@@ -230,7 +233,7 @@ static char **guard_argv(const struct process *p, bool namespaces)
         return argv;
 }
 
-/* The guard waits on `go`; nothing of the command runs yet. */
+/* Starts the guard, which waits for a byte on `go` before it runs the command. */
 static int spawn_guard(struct process *p, int go, bool namespaces)
 {
         char **env = resource_environment(&p->r, false);
@@ -239,7 +242,7 @@ static int spawn_guard(struct process *p, int go, bool namespaces)
         int error = -ENOMEM;
 
         if (env && argv && null != -1) {
-                /* what it prints goes where the core's own log lines go */
+                /* The command's output goes to the same place as haven-core's log. */
                 int fds[] = {null, STDERR_FILENO, STDERR_FILENO, p->r.world->setup.life_fd, go};
                 struct spawn_want want = {.argv = argv,
                                           .env = env,
@@ -337,7 +340,7 @@ static void launch(struct process *p)
         if (!error && write(go[1], "", 1) != 1)
                 error = -EIO;
         close(go[0]);
-        close(go[1]); /* on an error the guard reads the end of file, and leaves */
+        close(go[1]); /* After an error, the guard reads end of file and exits. */
         if (error)
                 resource_say(r, RESOURCE_EV_START_FAILED, "cannot create the process: %s", strerror(-error));
         else if (r->config.ready_after.us > 0)
@@ -397,7 +400,8 @@ static void on_found(void *user, int error)
                 p->found_until = error ? INSTANT_LONG_AGO : instant_add(instant_now(), FIND_FRESH);
         else if (!error)
                 start_found(p);
-        else if (p->sought_early) /* what has started since may have brought it: the group's disk */
+        /* A resource that has started since, such as the group's disk, might provide the program. */
+        else if (p->sought_early)
                 seek_to_start(p);
         else
                 resource_say(r, RESOURCE_EV_START_REFUSED, "cannot run %s: %s", r->config.argv[0],
@@ -429,10 +433,11 @@ static bool was_just_found(const struct process *p)
 static void prepare(struct resource *r)
 {
         if (of(r)->phase == ABSENT && r->state != RESOURCE_STARTING && !was_just_found(of(r)))
-                (void)seek(of(r)); /* start() tries again */
+                (void)seek(of(r)); /* After an error, start() tries again. */
 }
 
-/* A look serves one start. */
+/* Starts the process once its program has been found. The result of an early check is used for only one
+ * start. */
 static void start(struct resource *r)
 {
         struct process *p = of(r);
@@ -441,12 +446,12 @@ static void start(struct resource *r)
                 seek_to_start(p);
                 return;
         }
-        assert(!p->find); /* its answer would start the process once more */
+        assert(!p->find); /* The result of a running check would start the process a second time. */
         p->found_until = INSTANT_LONG_AGO;
         start_found(p);
 }
 
-/* ---- end ---- */
+/* ---- Stopping ---- */
 
 static void stopped(struct process *p)
 {
@@ -463,7 +468,8 @@ static void on_swept(void *user)
         stopped(user);
 }
 
-/* The guard is gone. What it could not take along is in the cgroup still. */
+/* Kills the processes that remain in the cgroup after the guard has exited, and completes the stop when they
+ * are gone. */
 static void sweep(struct process *p)
 {
         forget(p);
@@ -510,7 +516,7 @@ static void on_ended(void *user, int events)
         }
 }
 
-/* TERM, "SIGTERM"; SIGTERM where the name is not known. */
+/* Returns the number of a signal such as "TERM" or "SIGTERM", or SIGTERM if the name is unknown. */
 static int signal_by_name(const char *name)
 {
         if (!strncmp(name, "SIG", 3))
@@ -521,7 +527,7 @@ static int signal_by_name(const char *name)
         return SIGTERM;
 }
 
-/* Whether it may still be beginning. */
+/* Returns true if the process might still be initializing, because it is younger than the start timeout. */
 static bool is_young(const struct process *p)
 {
         int64_t began = (int64_t)process_started(p->pid) * 1000000 / sysconf(_SC_CLK_TCK);
@@ -529,8 +535,9 @@ static bool is_young(const struct process *p)
         return span_between((instant){began}, instant_now()).us < p->r.config.start_timeout.us;
 }
 
-/* A program may miss a signal while it begins: nginx does, just after it wrote its pid file. One that began
- * long ago is asked once: to be asked again means "at once, save nothing" to many. */
+/* Sends the stop signal, and repeats it while the process is young. A program can miss a signal during
+ * startup; nginx does so just after writing its PID file. An older process gets the signal only once, because
+ * many programs treat a second signal as a request to exit immediately without saving. */
 static void ask_to_end(void *user)
 {
         struct process *p = user;
@@ -541,7 +548,8 @@ static void ask_to_end(void *user)
                 kill_all(p);
         if (is_young(p))
                 loop_timer_set(p->remind, p->pause);
-        /* whoever is tidying up may begin anew at each signal: sooner or later it has time to end */
+        /* A program might restart its cleanup at each signal. Doubling the delay eventually gives it time to
+         * finish. */
         p->pause = span_times(p->pause, 2);
 }
 

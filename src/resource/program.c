@@ -1,3 +1,5 @@
+/* The common state machine of the resource types `script` and `ocf`: periodic health checks, and stops with
+ * retries and escalation to SIGKILL. */
 #include "resource/program.h"
 
 #include "base/own.h"
@@ -9,12 +11,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define STOP_PAUSE      span_s(1) /* between tries */
-#define DRAIN           span_s(2) /* daemons that end just after their stop did */
+#define STOP_PAUSE      span_s(1) /* The delay between stop attempts. */
+#define DRAIN           span_s(2) /* The time for daemons to exit after a successful stop. */
 #define LAST_LOOKS      10
 #define LAST_LOOK_PAUSE span_ms(200)
-#define KILL_GRACE      span_s(5) /* for SIGKILL to do its work; longer means stuck in the kernel */
-#define UNCLEAR_MAX     2         /* looks in a row without a clear answer that count as a failure */
+#define KILL_GRACE      span_s(5) /* A process that survives SIGKILL this long is stuck in the kernel. */
+#define UNCLEAR_MAX     2         /* This many inconclusive health checks in a row count as a failure. */
 
 static struct program *of(struct resource *r)
 {
@@ -64,7 +66,7 @@ void program_done(struct resource *r)
         resource_cgroup_await_free(p->left);
 }
 
-/* ---- running ---- */
+/* ---- Running actions ---- */
 
 int program_exit(const struct action_result *result)
 {
@@ -80,15 +82,17 @@ int program_call(struct program *p, const struct action_want *want)
 
 int program_run(struct program *p, enum program_step step, enum program_action action)
 {
-        /* the resource's timer ends these */
+        /* The resource's timer enforces the time limit of these steps. */
         bool ends = step == PROGRAM_STARTING || step == PROGRAM_STOPPING;
-        /* a look starts nothing, and the last one comes after the kill of its cgroup */
+        /* The final probe runs outside the cgroup, which has just been killed. A probe starts no daemons that
+         * would need tracking. */
         struct action_want want = {.cgroup = step == PROGRAM_LAST_LOOK ? "" : p->cgroup,
                                    .timeout = ends ? SPAN_ZERO : p->how->limit(p, action)};
 
         if (want.cgroup[0] && resource_cgroup_make(want.cgroup) != 0)
                 p->cgroup[0] =
-                        '\0'; /* the machine's cgroups are not ours: it works without, only kills less */
+                        /* Continue without a cgroup. haven then cannot kill the daemons of the resource. */
+                        '\0';
         p->step = step;
         int error = p->how->call(p, action, &want);
         if (error)
@@ -102,7 +106,8 @@ static void forget_left(struct program *p)
         p->left = NULL;
 }
 
-/* All that it started has ended. Whether that matters, the program knows: it is asked now, not at its next time. */
+/* Called when all processes of the resource have exited. Only the program can tell whether that is a failure,
+ * so run the health check immediately. */
 static void on_left(void *user)
 {
         struct program *p = user;
@@ -114,8 +119,8 @@ static void on_left(void *user)
                 loop_timer_set(p->pause, SPAN_ZERO);
 }
 
-/* A look that came early is followed by one at its time: what agents leave behind for a moment would have them
- * asked without end. */
+/* Schedules the next health check. The cgroup is not monitored after an early check, only after a regular
+ * one. Otherwise the short-lived processes that some agents leave behind would trigger checks endlessly. */
 static void watch_again(struct program *p)
 {
         span interval = p->how->interval(p);
@@ -170,7 +175,7 @@ static void on_watched(struct program *p, const struct action_result *result)
                 p->how->watched(p, result);
 }
 
-/* ---- starting ---- */
+/* ---- Starting ---- */
 
 void program_run_start(struct program *p)
 {
@@ -181,7 +186,8 @@ void program_run_start(struct program *p)
                              strerror(-error));
 }
 
-/* The signal with which haven ended the action is not a cause, so only the action's output is quoted. */
+/* Reports a start that has timed out. The message quotes only the action's output, because the signal with
+ * which haven ended the action is not the cause. */
 static void report_timeout(struct program *p, const struct action_result *result)
 {
         const char *output = strstr(result->text, ": ");
@@ -214,7 +220,7 @@ void program_started(struct program *p, const struct action_result *result)
         }
 }
 
-/* ---- stopping ---- */
+/* ---- Stopping ---- */
 
 static void forget_drained(struct program *p)
 {
@@ -262,14 +268,14 @@ void program_run_stop(struct program *p)
                 program_stop_failed(p, strerror(-error));
 }
 
-/* Kills what the program started, and asks it whether that was all. */
+/* Kills the processes that the program started, and then probes whether the resource has stopped. */
 static void kill_and_look(struct program *p)
 {
         p->killed = true;
         p->tries = 0;
         forget_drained(p);
         resource_cgroup_kill(p->cgroup);
-        resource_timer(&p->r, SPAN_ZERO); /* the looks have their own limit */
+        resource_timer(&p->r, SPAN_ZERO); /* Cancel the stop timeout; the probes have their own limit. */
         look_for_stop(p, PROGRAM_LAST_LOOK);
 }
 
@@ -280,7 +286,7 @@ static void on_drained(void *user)
         program_stopped(p, p->killed ? "had to be killed, because it did not stop normally" : "");
 }
 
-/* It says that it is gone; what it started may not have ended yet. */
+/* The program reports that the resource has stopped, but its processes might not have exited yet. */
 void program_stop_worked(struct program *p)
 {
         if (!cgroup_populated(p->cgroup)) {
@@ -293,7 +299,7 @@ void program_stop_worked(struct program *p)
                 return;
         }
         p->step = PROGRAM_DRAINING;
-        resource_timer(&p->r, SPAN_ZERO); /* this has its own limit */
+        resource_timer(&p->r, SPAN_ZERO); /* Cancel the stop timeout; this step has its own limit. */
         loop_timer_set(p->pause, DRAIN);
 }
 
@@ -343,7 +349,7 @@ static void on_last_look(struct program *p, const struct action_result *result)
         if (p->how->judge(p, result) == PROGRAM_RUNS_NOT) {
                 program_stop_worked(p);
         } else if (p->tries++ < LAST_LOOKS) {
-                /* what was killed may not have been collected yet, and still answers to kill -0 */
+                /* A killed process might not have been reaped yet, and would still respond to `kill -0`. */
                 p->step = PROGRAM_LAST_PAUSE;
                 loop_timer_set(p->pause, LAST_LOOK_PAUSE);
         } else {
@@ -356,7 +362,7 @@ static void on_last_look(struct program *p, const struct action_result *result)
         }
 }
 
-/* ---- what happens ---- */
+/* ---- Events ---- */
 
 bool program_expired(struct resource *r)
 {
@@ -371,7 +377,7 @@ bool program_expired(struct resource *r)
                 return false;
         p->killed = true;
         if (p->action)
-                action_end(p->action); /* goes on in on_action() */
+                action_end(p->action); /* on_action() continues the stop. */
         else
                 kill_and_look(p);
         return true;
@@ -384,7 +390,7 @@ static void on_action(void *user, const struct action_result *result)
 
         p->action = NULL;
         if (p->killed && p->r.state == RESOURCE_STOPPING && step != PROGRAM_LAST_LOOK) {
-                kill_and_look(p); /* the time for this stop was up */
+                kill_and_look(p); /* The stop has timed out. */
                 return;
         }
         switch (step) {
@@ -400,11 +406,11 @@ static void on_action(void *user, const struct action_result *result)
         case PROGRAM_IDLE:
         case PROGRAM_STOPPING_PAUSE:
         case PROGRAM_DRAINING:
-        case PROGRAM_LAST_PAUSE: break; /* nothing runs in these */
+        case PROGRAM_LAST_PAUSE: break; /* No action runs in these steps. */
         }
 }
 
-/* A health check that cannot be started counts as one that gave no answer. */
+/* Starts a health check. A check that cannot be started counts as inconclusive. */
 static void run_health_check(struct program *p)
 {
         char text[128];
@@ -426,7 +432,7 @@ static void on_pause(void *user)
                 look_for_stop(p, PROGRAM_LAST_LOOK);
         } else if (p->step == PROGRAM_DRAINING) {
                 resource_timer(&p->r, KILL_GRACE);
-                resource_cgroup_kill(p->cgroup); /* on_drained() follows */
+                resource_cgroup_kill(p->cgroup); /* on_drained() completes the stop. */
         } else if (p->step == PROGRAM_IDLE && p->r.state == RESOURCE_STARTED) {
                 if (!p->how->reload || !p->how->reload(p))
                         run_health_check(p);

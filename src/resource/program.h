@@ -1,8 +1,9 @@
-/* program.h - what the kinds `script` and `ocf` have in common: a program that is called with an action,
- * "start" for one, and ends when that is done.
+/* The code that the resource types `script` and `ocf` share. Both call a program with an action such as
+ * "start", and the program exits when the action is done.
  *
- * The program and what it starts live in the resource's cgroup. The end of an action leaves its daemons
- * alone; a stop that does not work ends in killing them, and then the program has the last word. */
+ * The program and the processes that it starts run in the resource's cgroup. Daemons keep running after the
+ * action that started them. If a stop does not succeed, they are killed, and a final status check of the
+ * program decides whether the resource has stopped. */
 #pragma once
 
 #include "resource/action.h"
@@ -16,93 +17,102 @@ enum program_action { PROGRAM_START, PROGRAM_STOP, PROGRAM_LOOK, PROGRAM_ACTIONS
 
 enum program_step {
         PROGRAM_IDLE,
-        PROGRAM_PREPARING, /* the kind's own, before a start */
+        PROGRAM_PREPARING, /* A type-specific action that precedes the start. */
         PROGRAM_STARTING,
-        PROGRAM_WATCHING,  /* the regular look */
-        PROGRAM_RELOADING, /* applies changed settings to the running resource */
+        PROGRAM_WATCHING,  /* The periodic health check. */
+        PROGRAM_RELOADING, /* Applies changed settings to the running resource. */
         PROGRAM_LOOKING,
-        PROGRAM_STOP_WAITING, /* a stop waits for the end of another action */
+        PROGRAM_STOP_WAITING, /* A stop waits for another action to end. */
         PROGRAM_STOPPING,
-        PROGRAM_STOPPING_LOOK, /* does it run at all? Before a stop of what nobody has seen, and after one
-                                  that failed */
+        /* Probes whether the resource is running: before stopping a resource that was never seen running, and
+         * after a failed stop. */
+        PROGRAM_STOPPING_LOOK,
         PROGRAM_STOPPING_PAUSE,
-        PROGRAM_DRAINING,   /* the stop worked: its daemons are leaving */
-        PROGRAM_LAST_LOOK,  /* after the kill */
-        PROGRAM_LAST_PAUSE, /* until the next such look */
+        PROGRAM_DRAINING,   /* The stop has succeeded; waiting for the daemons to exit. */
+        PROGRAM_LAST_LOOK,  /* A probe after the cgroup was killed. */
+        PROGRAM_LAST_PAUSE, /* The delay between two such probes. */
 };
 
 enum program_answer { PROGRAM_RUNS, PROGRAM_RUNS_NOT, PROGRAM_BROKEN, PROGRAM_UNCLEAR };
 
 struct program;
 
-/* In what they differ. */
+/* The behavior that differs between the resource types. */
 struct program_how {
         int stop_tries;
-        /* Fills in arguments and environment, and hands `want` to program_call(). 0 or a negative errno. */
+        /* Fills in the arguments and the environment, and passes `want` to program_call(). Returns 0 or a
+         * negative errno. */
         int (*call)(struct program *p, enum program_action action, struct action_want *want);
         span (*limit)(const struct program *p, enum program_action action);
-        span (*interval)(const struct program *p); /* between regular looks; 0: there are none */
+        span (*interval)(const struct program *p); /* The health check interval; 0 for no checks. */
         enum program_answer (*judge)(const struct program *p, const struct action_result *look);
-        bool (*is_hopeless)(const struct program *p, int status); /* trying again would not help */
-        /* The answer for people. Returns `text`. */
+        bool (*is_hopeless)(const struct program *p, int status); /* True if a retry would not help. */
+        /* Describes the result for operators. Returns `text`. */
         const char *(*explain)(const struct program *p, enum program_action action,
                                const struct action_result *result, char text[static PROGRAM_TEXT]);
-        /* An action of the kind's own has ended: PREPARING, STARTING, RELOADING, LOOKING or STOPPING. */
+        /* Called when an action has finished in one of the steps PREPARING, STARTING, RELOADING, LOOKING or
+         * STOPPING. */
         void (*answered)(struct program *p, enum program_step step, const struct action_result *result);
-        void (*begin_stop)(struct program *p); /* nothing else is under way */
-        void (*watched)(struct program *p, const struct action_result *result); /* it runs; may be NULL */
-        /* Receives the result of a probe that precedes a stop; may be NULL. */
+        void (*begin_stop)(struct program *p); /* Called once no other action is running. */
+        /* Called after a successful health check; may be NULL. */
+        void (*watched)(struct program *p, const struct action_result *result);
+        /* Receives the result of a probe that precedes a stop. May be NULL. */
         void (*probed)(struct program *p, const struct action_result *result);
-        /* Called when a health check is due. True: the step RELOADING has taken its place. May be NULL. */
+        /* Called when a health check is due. Returns true if the step RELOADING runs instead of the check.
+         * May be NULL. */
         bool (*reload)(struct program *p);
-        void (*stopped)(struct program *p); /* may be NULL */
+        void (*stopped)(struct program *p); /* Called after a successful stop; may be NULL. */
 };
 
-/* The first member of the kind's own struct. */
+/* The common state, which must be the first member of the type's own struct. */
 struct program {
         struct resource r;
         const struct program_how *how;
         enum program_step step;
         struct action *action;
-        struct loop_timer *pause; /* until the next look, stop or kill */
+        struct loop_timer *pause; /* The delay until the next check, stop attempt or kill. */
         struct resource_cgroup_await *drained;
-        struct resource_cgroup_await *left; /* what it started has ended: to be looked at before its time */
+        /* Triggers an early health check when all processes of the resource have exited. */
+        struct resource_cgroup_await *left;
         int tries;
         int unclear;
-        bool hurry;    /* that came during a look, */
-        bool early;    /* or led to this one */
-        bool unusable; /* the probe before this stop failed because the program cannot work on this node */
-        bool late;     /* the start was not done in time */
-        bool killed;   /* this stop has come to SIGKILL */
+        bool hurry;    /* Another health check must follow the running one immediately. */
+        bool early;    /* The next or running health check is an early one. */
+        bool unusable; /* The probe before this stop failed because the program cannot work on this node. */
+        bool late;     /* The start has timed out. */
+        bool killed;   /* This stop has escalated to SIGKILL. */
         char cgroup[CGROUP_PATH];
 };
 
-/* Finds a program of ours, which is where the guard is. */
+/* Finds one of haven's helper programs, which are installed next to haven-guard. Returns false if it is
+ * missing. */
 bool program_find_helper(const struct engine_setup *setup, const char *name, char path[static PROGRAM_PATH]);
 
-/* A file of that resource's in the run directory, for a helper that is called as agents are: "KIND.GROUP.NAME". */
+/* Builds the path RUN_DIR/KIND.GROUP.NAME, in which an agent-like helper keeps its state for this
+ * resource. */
 void program_record(const struct program *p, const char *kind, char path[static PROGRAM_PATH]);
 
 int program_init(struct program *p, const struct program_how *how);
-/* As in struct kind. */
+/* These four functions implement the corresponding operations of struct kind. */
 void program_done(struct resource *r);
 void program_stop(struct resource *r);
 bool program_expired(struct resource *r);
 void program_check_now(struct resource *r);
 
-/* Begins an action as that step: 0 or a negative errno, then nothing is under way. */
+/* Enters `step` and starts `action`. Returns 0, or a negative errno if no action was started. */
 int program_run(struct program *p, enum program_step step, enum program_action action);
 int program_call(struct program *p, const struct action_want *want);
-/* The exit status; -1: it did not come to one. */
+/* Returns the exit status, or -1 if the program did not exit normally. */
 int program_exit(const struct action_result *result);
 
 void program_run_start(struct program *p);
-/* Says what came of the start. */
+/* Reports the result of the start action. */
 void program_started(struct program *p, const struct action_result *result);
-/* It runs, and is looked at from now on. */
+/* Records that the resource is running, and begins its periodic health checks. */
 void program_watch(struct program *p);
 
-/* The ways that a stop goes on. */
+/* The possible next steps of a stop: run the stop action, probe the resource, wait for leftover processes
+ * after a successful stop, or report success or failure. */
 void program_run_stop(struct program *p);
 void program_stop_look(struct program *p);
 void program_stop_worked(struct program *p);

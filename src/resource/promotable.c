@@ -1,9 +1,10 @@
-/* promotable.c - the kind `ocf` with promotable = yes: the agent runs on every node of the group, and is promoted on
- * the one that has it.
+/* The resource type `ocf` with `promotable = yes`. An instance runs on every node of the group, and the agent
+ * promotes the instance on the owner.
  *
- * `started` is the copy that is promoted; elsewhere it is `stopped`, and runs. Each node takes its copy step by step
- * to what it is to be (step()); before and after each step all copies are told (notify.h). The agent says by its
- * score whether a copy may be promoted: a node without one is not fit for the group. */
+ * The resource is `started` where it is promoted. On other nodes it is `stopped`, although an unpromoted
+ * instance is running. step() moves the local instance toward its desired role, and all instances are
+ * notified before and after each action (notify.h). A node whose agent has set no promotion score is
+ * ineligible for the group. */
 #include "agent/agent.h"
 #include "base/text.h"
 #include "problem/problem.h"
@@ -24,12 +25,12 @@
 #include <unistd.h>
 
 #define TICK       span_ms(200)
-#define SCORE_LOOK span_s(2)  /* between looks while it waits for a score */
-#define RETRY      span_s(10) /* of a start where the group is not; longer each time */
+#define SCORE_LOOK span_s(2)  /* The health check interval while waiting for a promotion score. */
+#define RETRY      span_s(10) /* The delay after a failed start on a standby node, times the failure count. */
 #define RETRY_MAX  30
 #define STOPS_MAX  3
 #define LAST_LOOKS 10
-#define CUT        span_s(10) /* for what was killed to be gone */
+#define CUT        span_s(10) /* The time for killed processes to disappear. */
 
 enum role { ROLE_UNKNOWN, ROLE_STOPPED, ROLE_FOLLOWS, ROLE_LEADS, ROLE_BROKEN };
 
@@ -45,17 +46,17 @@ struct promotable {
         struct prerequisites *prerequisites;
         struct loop_timer *tick;
         struct action *action;
-        enum verb verb; /* of the action */
+        enum verb verb; /* The running action. */
         struct operation operation;
-        enum verb doing;  /* what the operation is */
-        struct news news; /* what the agent is being told */
+        enum verb doing;  /* The action that `operation` announces. */
+        struct news news; /* The notification that the agent is being given. */
         enum role role;
-        bool awake;  /* it has to do with this node */
-        bool wanted; /* it is to run here, promoted or not */
+        bool awake;  /* This node manages an instance, so step() is active. */
+        bool wanted; /* An instance is to run here, promoted or not. */
         bool killed;
         int stops, unclear, failures;
         instant look_due, retry_due;
-        char why[RESOURCE_TEXT]; /* the last failure */
+        char why[RESOURCE_TEXT]; /* The reason for the last failure. */
         char path[AGENT_PATH];
         char cgroup[CGROUP_PATH];
 };
@@ -75,7 +76,7 @@ static const char *self_name(const struct promotable *p)
         return p->r.world->setup.config->node[p->r.world->setup.self].name;
 }
 
-/* --- running it --- */
+/* --- Running the agent --- */
 
 static enum program_action timed_as(enum verb verb)
 {
@@ -129,7 +130,7 @@ static void run(struct promotable *p, enum verb verb)
 
         agent_make_notes();
         if (verb == VERB_START && cgroup_populated(p->cgroup))
-                resource_cgroup_kill(p->cgroup); /* what an earlier copy has left */
+                resource_cgroup_kill(p->cgroup); /* Left over from an earlier instance. */
         if (p->cgroup[0] && resource_cgroup_make(p->cgroup) != 0)
                 p->cgroup[0] = '\0';
         p->verb = verb;
@@ -142,7 +143,7 @@ static void run(struct promotable *p, enum verb verb)
         loop_timer_set(p->tick, SCORE_LOOK);
 }
 
-/* --- what came of it --- */
+/* --- Results of actions --- */
 
 static void set_role(struct promotable *p, enum role role)
 {
@@ -178,7 +179,8 @@ static void keep_reason(struct promotable *p, const struct action_result *result
         text_format(p->why, sizeof(p->why), "%s: %s", action_of[p->verb], text);
 }
 
-/* An agent that is not installed or configured has started nothing, unless its instance was seen running. */
+/* Handles the result of a probe. An agent that is not installed or configured has started nothing, unless its
+ * instance was seen running. */
 static void on_probed(struct promotable *p, const struct action_result *result)
 {
         enum role role = judge(result);
@@ -187,7 +189,7 @@ static void on_probed(struct promotable *p, const struct action_result *result)
                       program_exit(result) != AGENT_NOT_PERMITTED;
 
         keep_reason(p, result);
-        /* what was killed may not have been collected yet, and still answers to kill -0 */
+        /* A killed process might not have been reaped yet, and would still respond to `kill -0`. */
         if (p->killed && role != ROLE_STOPPED && role != ROLE_FOLLOWS && !absent && ++p->stops < LAST_LOOKS)
                 return;
         p->stops = 0;
@@ -241,10 +243,10 @@ static void on_stopped(struct promotable *p, const struct action_result *result)
         p->stops = 0;
         p->killed = true;
         resource_cgroup_kill(p->cgroup);
-        p->role = ROLE_UNKNOWN; /* the agent has the last word */
+        p->role = ROLE_UNKNOWN; /* A probe decides whether the kill has worked. */
 }
 
-/* During maintenance a replica is monitored, but neither started, stopped nor demoted. */
+/* Returns true for a replica in maintenance, which is monitored but not started, stopped or demoted. */
 static bool is_left_alone(const struct promotable *p)
 {
         return p->r.maintenance && (p->r.state == RESOURCE_STOPPED || p->r.state == RESOURCE_UNKNOWN);
@@ -271,7 +273,7 @@ static void on_looked(struct promotable *p, const struct action_result *result)
                              is_left_alone(p) ? "not recovering it during maintenance" : "recovering it");
 }
 
-/* --- where it is to go --- */
+/* --- Reaching the desired role --- */
 
 static enum role goal(const struct promotable *p)
 {
@@ -283,7 +285,7 @@ static enum role goal(const struct promotable *p)
         case RESOURCE_UNKNOWN: return p->wanted ? ROLE_FOLLOWS : ROLE_STOPPED;
         case RESOURCE_LOOKING:
         case RESOURCE_FAILED:
-        case RESOURCE_STOP_FAILED: return ROLE_UNKNOWN; /* the group is about to say */
+        case RESOURCE_STOP_FAILED: return ROLE_UNKNOWN; /* The group's next command decides. */
         }
         return ROLE_UNKNOWN;
 }
@@ -310,7 +312,8 @@ static enum verb next(const struct promotable *p)
         return VERB_PROBE;
 }
 
-/* Tells the group when it is there. Nothing may follow: a resource that has stopped may be gone. */
+/* Reports the result to the group once the desired role is reached. The caller must not use `p` afterward,
+ * because the group can free a stopped resource. */
 static void settle(struct promotable *p)
 {
         struct resource *r = &p->r;
@@ -358,7 +361,7 @@ static void begin(struct promotable *p, enum verb verb)
         soon(p);
 }
 
-/* The group waits for what settle() says. */
+/* Returns true if the group is waiting for a report from settle(). */
 static bool owes_answer(const struct promotable *p)
 {
         return p->r.state == RESOURCE_STOPPING || p->r.state == RESOURCE_LOOKING ||
@@ -374,7 +377,7 @@ static void step(void *user)
                 return;
         loop_timer_set(p->tick, TICK);
         if (last_stop_runs(p->r.world, p->r.config.name))
-                return; /* of the same copy, by the configuration before this one */
+                return; /* The instance of the previous configuration is still stopping. */
         if (runs && notify_find(&p->r, &p->news)) {
                 run(p, VERB_NOTIFY);
                 return;
@@ -399,7 +402,7 @@ static void step(void *user)
                 return;
         }
         if (p->role == ROLE_STOPPED && goal(p) == ROLE_STOPPED)
-                loop_timer_clear(p->tick); /* until it has to do with this node again */
+                loop_timer_clear(p->tick); /* No polling is needed until the next command. */
         tell_fitness(p);
         settle(p);
 }
@@ -418,22 +421,22 @@ static void on_done(void *user, const struct action_result *result)
         case VERB_PROBE: on_probed(p, result); break;
         case VERB_START: on_started(p, result); break;
         case VERB_PROMOTE: on_promoted(p, result); break;
-        case VERB_DEMOTE: /* a copy that is stopped is demoted as well */
+        case VERB_DEMOTE: /* If the demotion fails, next() stops the instance, which also demotes it. */
                 if (!action_succeeded(result))
                         keep_reason(p, result);
                 set_role(p, action_succeeded(result) ? ROLE_FOLLOWS : ROLE_BROKEN);
                 break;
         case VERB_STOP: on_stopped(p, result); break;
         case VERB_LOOK: on_looked(p, result); break;
-        case VERB_NOTIFY: notify_heard(&p->r, &p->news); return; /* what it answers means nothing */
+        case VERB_NOTIFY: notify_heard(&p->r, &p->news); return; /* The exit status is ignored. */
         case VERB_NONE: break;
         }
         settle(p);
 }
 
-/* --- the kind --- */
+/* --- Resource operations --- */
 
-/* What is under way for another end is cut short. */
+/* Aborts the current operation for a stop, unless it is a running stop or demotion. */
 static void turn_round(struct promotable *p)
 {
         bool down = p->verb == VERB_STOP || p->verb == VERB_DEMOTE;
@@ -451,7 +454,7 @@ static void turn_round(struct promotable *p)
 static void set_deadline(struct promotable *p)
 {
         if (p->r.state == RESOURCE_STARTING)
-                resource_timer(&p->r, span_times(limit(p, VERB_START), 3)); /* includes the promotion */
+                resource_timer(&p->r, span_times(limit(p, VERB_START), 3)); /* Includes the promotion. */
         else if (p->r.state == RESOURCE_STOPPING)
                 resource_timer(&p->r, span_times(limit(p, VERB_STOP), 2));
         else if (p->r.state == RESOURCE_LOOKING)
@@ -516,7 +519,8 @@ static void look(struct resource *r)
                 return;
         }
         if (!p->action && !p->operation.verb)
-                p->role = ROLE_UNKNOWN; /* an administrator may have changed it since the last health check */
+                /* An operator might have changed the role since the last health check. */
+                p->role = ROLE_UNKNOWN;
         p->awake = true;
         soon(p);
 }
@@ -535,7 +539,7 @@ static bool expired(struct resource *r)
         p->killed = true;
         resource_cgroup_kill(p->cgroup);
         if (p->action)
-                action_free(p->action); /* killed with all the rest */
+                action_free(p->action); /* The action was killed with the cgroup. */
         p->action = NULL;
         if (p->operation.verb)
                 notify_end(r, &p->operation);
@@ -553,7 +557,8 @@ static bool is_ours(const struct resource *r)
         return g >= 0 && memchr(c->group[g].node, r->world->setup.self, c->group[g].node_count);
 }
 
-/* `held`: it may be promoted here, and the group is about to say what becomes of it. */
+/* With `held`, the instance might be promoted here, so it is left alone until the group adopts or stops
+ * it. */
 static void ready(struct resource *r, bool wanted, bool held)
 {
         struct promotable *p = of(r);
@@ -574,7 +579,7 @@ static void ready(struct resource *r, bool wanted, bool held)
         soon(p);
 }
 
-/* It ends here for good; nothing waits for that but the end of havend. */
+/* Stops the local instance permanently. Only a shutdown of havend waits for this stop. */
 static void withdraw(struct resource *r)
 {
         struct promotable *p = of(r);

@@ -1,3 +1,5 @@
+/* Reads promotion scores from the node attributes "master-RESOURCE", and compares them across nodes for
+ * promotable.c. */
 #include "resource/promotion_score.h"
 
 #include "base/text.h"

@@ -1,5 +1,6 @@
-/* realserver.c - the kind `realserver`: a virtual address that this node serves behind a director, on its
- * loopback interface (src/director/loopback.h). It is no floating address: several nodes have it at once. */
+/* The resource type `realserver`: a director's virtual address that this node serves as a backend, on its
+ * loopback interface (src/director/loopback.h). Unlike the virtual IP of an `address` resource, it is
+ * configured on several nodes at once. */
 #include "director/loopback.h"
 #include "problem/problem.h"
 #include "resource/kind.h"
@@ -9,13 +10,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* Somebody else may take it away. */
+/* The interval at which the address is restored if other software has removed it. */
 #define LOOK_AGAIN span_s(10)
 
 struct realserver {
         struct resource r;
         char keep[256];
-        char user[192]; /* GROUP/ADDRESS, and the interface's name */
+        char user[192]; /* GROUP/ADDRESS%INTERFACE, which identifies this resource to loopback.h. */
 };
 
 static const struct problem_type realserver_interface_missing = {
@@ -45,7 +46,7 @@ static int init(struct resource *r)
 
 static void done(struct resource *r)
 {
-        (void)r; /* what is in the kernel stays */
+        (void)r; /* The address stays configured in the kernel. */
 }
 
 static void start(struct resource *r)
@@ -55,7 +56,7 @@ static void start(struct resource *r)
         int error = loopback_set(&l, why);
 
         if (error < 0) {
-                loopback_clear(&l, no); /* what was found is not lost: it is kept */
+                loopback_clear(&l, no); /* Undo a partial setup; the original settings have been saved. */
                 resource_say(r, RESOURCE_EV_START_FAILED, "%s", why);
                 return;
         }
@@ -104,7 +105,8 @@ static bool expired(struct resource *r)
         return true;
 }
 
-/* Only IPv4 needs the interface, for its ARP settings. While the resource is started, expired() checks them. */
+/* Raises a problem if the interface is missing. Only IPv4 needs the interface, for its ARP settings. While
+ * the resource is started, expired() checks those settings. */
 static void readiness(struct resource *r, const struct problem_sink *to)
 {
         if (r->state != RESOURCE_STARTED && r->config.ip.family == AF_INET && r->config.device[0] &&

@@ -1,3 +1,5 @@
+/* The code that all resource types share: creating and comparing resources, their state transitions, and
+ * their timeouts. See kind.h for the interface. */
 #include "resource/kind.h"
 
 #include "base/log.h"
@@ -12,7 +14,7 @@
 #include <string.h>
 #include <unistd.h>
 
-#define LOOK_TIMEOUT span_s(10) /* where the configuration gives none */
+#define LOOK_TIMEOUT span_s(10) /* The probe timeout if the configuration sets none. */
 
 static const char *const state_name[] = {
         [RESOURCE_UNKNOWN] = "unknown",   [RESOURCE_LOOKING] = "unknown",    [RESOURCE_STOPPED] = "stopped",
@@ -20,7 +22,7 @@ static const char *const state_name[] = {
         [RESOURCE_FAILED] = "failed",     [RESOURCE_STOP_FAILED] = "failed",
 };
 
-/* By event: in which state it means something, and which state it leads to. */
+/* For each event, the state in which it is valid and the state to which it leads. */
 static const struct {
         enum resource_state from, to;
 } transition[] = {
@@ -32,7 +34,7 @@ static const struct {
         [RESOURCE_EV_STOP_FAILED] = {RESOURCE_STOPPING, RESOURCE_STOP_FAILED},
         [RESOURCE_EV_FAILED] = {RESOURCE_STARTED, RESOURCE_FAILED},
         [RESOURCE_EV_GONE] = {RESOURCE_STARTED, RESOURCE_STOPPED},
-        [RESOURCE_EV_ENDED] = {RESOURCE_STARTED, RESOURCE_FAILED}, /* or on its way there */
+        [RESOURCE_EV_ENDED] = {RESOURCE_STARTED, RESOURCE_FAILED}, /* See also is_timely(). */
         [RESOURCE_EV_PRESENT] = {RESOURCE_LOOKING, RESOURCE_STARTED},
         [RESOURCE_EV_ABSENT] = {RESOURCE_LOOKING, RESOURCE_STOPPED},
         [RESOURCE_EV_UNCLEAR] = {RESOURCE_LOOKING, RESOURCE_UNKNOWN},
@@ -107,8 +109,8 @@ bool resource_config_is(const struct config_resource *a, const struct config_res
 
         for (size_t i = 0; verify && i < a->verify_count; i++)
                 verify = ip_equal(&a->verify[i], &b->verify[i]);
-        /* neither the line nor the time limits, nor what is below a drbd, nor the key of an encrypted disk: they are taken over without
-         * touching what runs */
+        /* The position in the file, the timeouts, the backing disk of DRBD and the key of an encrypted disk
+         * are not compared, because they can change without a restart. */
         return a->kind == b->kind && !strcmp(a->name, b->name) && a->warm == b->warm &&
                a->promotable == b->promotable && ip_equal(&a->ip, &b->ip) && a->prefix == b->prefix &&
                !strcmp(a->device, b->device) && verify && !strcmp(a->unit, b->unit) &&
@@ -144,7 +146,7 @@ static void on_time(void *user)
         case RESOURCE_STOPPED:
         case RESOURCE_STARTED:
         case RESOURCE_FAILED:
-        case RESOURCE_STOP_FAILED: break; /* nothing is under way that could be late */
+        case RESOURCE_STOP_FAILED: break; /* No operation is in progress. */
         }
 }
 
@@ -269,7 +271,7 @@ void resource_look(struct resource *r, bool on_standby)
         r->kind->look(r);
 }
 
-/* Whether the answer is to what is under way now. */
+/* Returns true if the event is a result of the current operation. */
 static bool is_timely(const struct resource *r, enum resource_event event)
 {
         return r->state == transition[event].from ||
@@ -293,7 +295,7 @@ void resource_say(struct resource *r, enum resource_event event, const char *for
         text_cut(text);
         text_clean(text);
         if (event < RESOURCE_EV_UNFIT) {
-                /* the answer to something given up meanwhile: what came instead decides */
+                /* Ignore the result of an operation that has been superseded. */
                 if (!is_timely(r, event)) {
                         log_debug("%s %s: ignoring a late result in state %s: %s", r->kind->name,
                                   r->config.name, state_name[r->state], text);

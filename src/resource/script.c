@@ -1,8 +1,8 @@
-/* script.c - the kind `script`: something that answers to start, stop and status (program.h).
+/* The resource type `script`: a program that implements the actions start, stop and status (program.h).
  *
- * Two conventions. LSB (Linux Standard Base 5, "Init Script Actions"): SCRIPT ACTION, judged by the exit
- * status. heartbeat's resource.d: SCRIPT ARG... ACTION, and status is judged by what it prints, not by its
- * exit status. */
+ * Two conventions are supported. An LSB script (Linux Standard Base 5, "Init Script Actions") is called as
+ * SCRIPT ACTION, and its exit status is the result. A script from heartbeat's resource.d is called as SCRIPT
+ * ARG... ACTION, and the result of `status` is read from its output instead of its exit status. */
 #include "base/text.h"
 #include "resource/find.h"
 #include "resource/prerequisites.h"
@@ -14,11 +14,11 @@
 #include <string.h>
 #include <sys/wait.h>
 
-#define STATUS_TIMEOUT span_s(10) /* where the configuration gives none */
+#define STATUS_TIMEOUT span_s(10) /* The status timeout if the configuration sets none. */
 
 struct script {
         struct program p;
-        struct find *find; /* a start or a stop looks for its program */
+        struct find *find; /* The running check that the script exists, before a start or stop. */
         struct prerequisites *prerequisites;
 };
 
@@ -42,9 +42,9 @@ static int seek(struct program *p, find_done_fn *on_found)
                             &((struct script *)p)->find);
 }
 
-/* ---- judging ---- */
+/* ---- Interpreting results ---- */
 
-/* In heartbeat's own order; the text decides. */
+/* Interprets the output of `status`, testing the patterns in the same order as heartbeat does. */
 static enum program_answer judge_heartbeat(const char *output)
 {
         if (!fnmatch("*[Nn][Oo][Tt] [Rr]unning*", output, 0))
@@ -54,7 +54,8 @@ static enum program_answer judge_heartbeat(const char *output)
                        : PROGRAM_RUNS_NOT;
 }
 
-/* A failure of the script itself does not say "running" either, but must not confirm a stop. */
+/* Returns true if the status action itself has failed. Its output then lacks "running" too, but must not
+ * confirm a stop. */
 static bool heartbeat_status_failed(const struct action_result *look)
 {
         int code = program_exit(look);
@@ -67,10 +68,10 @@ static enum program_answer judge_lsb(const struct program *p, int code)
 {
         switch (code) {
         case 0: return PROGRAM_RUNS;
-        case 1: /* dead, and its pid file is left */
-        case 2: /* dead, and its lock file is left */
-        case 3: /* not running */ return PROGRAM_RUNS_NOT;
-        case 5: /* not installed, which does not end a running program */
+        case 1: /* Dead, but its PID file exists. */
+        case 2: /* Dead, but its lock file exists. */
+        case 3: /* Not running. */ return PROGRAM_RUNS_NOT;
+        case 5: /* Not installed, but a program that was running might still be. */
                 return resource_was_seen(&p->r) ? PROGRAM_UNCLEAR : PROGRAM_RUNS_NOT;
         default: return PROGRAM_UNCLEAR;
         }
@@ -89,7 +90,8 @@ static enum program_answer judge(const struct program *p, const struct action_re
         return answer;
 }
 
-/* LSB: wrong arguments, not implemented, no privilege, not installed, not configured. */
+/* Returns true for 127 (command not found), and for the LSB statuses 2 to 6: invalid arguments, not
+ * implemented, insufficient privileges, not installed, not configured. */
 static bool is_hopeless(const struct program *p, int status)
 {
         if (status == -1 || !WIFEXITED(status))
@@ -98,7 +100,7 @@ static bool is_hopeless(const struct program *p, int status)
         return code == 127 || (p->r.config.style == SCRIPT_LSB && code >= 2 && code <= 6);
 }
 
-/* ---- running ---- */
+/* ---- Running the script ---- */
 
 static const char *const verb[PROGRAM_ACTIONS] = {
         [PROGRAM_START] = "start", [PROGRAM_STOP] = "stop", [PROGRAM_LOOK] = "status"};
@@ -114,7 +116,7 @@ static span limit(const struct program *p, enum program_action action)
 {
         span own = p->r.config.status_timeout;
 
-        (void)action; /* start and stop have the resource's */
+        (void)action; /* The start and stop actions use the resource's timer instead. */
         return own.us > 0 ? own : STATUS_TIMEOUT;
 }
 
@@ -159,7 +161,7 @@ static void on_found(void *user, int error)
                 program_run_start(p);
                 return;
         }
-        error = program_run(p, PROGRAM_PREPARING, PROGRAM_LOOK); /* is it there already? */
+        error = program_run(p, PROGRAM_PREPARING, PROGRAM_LOOK); /* Is it already running? */
         if (error)
                 resource_say(&p->r, RESOURCE_EV_START_FAILED, "cannot run the script: %s", strerror(-error));
 }
@@ -201,7 +203,7 @@ static void begin_stop(struct program *p)
                 program_run_stop(p);
 }
 
-/* ---- answers ---- */
+/* ---- Results of actions ---- */
 
 static void on_prepared(struct program *p, const struct action_result *result)
 {
@@ -233,7 +235,7 @@ static void on_looked(struct program *p, const struct action_result *result)
 
 static void on_stop_done(struct program *p, const struct action_result *result)
 {
-        /* LSB 7: it was not running */
+        /* The LSB status 7 means that the service was not running. */
         if (action_succeeded(result) || (p->r.config.style == SCRIPT_LSB && program_exit(result) == 7)) {
                 program_stop_worked(p);
                 return;
@@ -255,7 +257,7 @@ static void answered(struct program *p, enum program_step step, const struct act
 }
 
 static const struct program_how how = {
-        .stop_tries = 10, /* heartbeat's HA_STOPRETRYMAX */
+        .stop_tries = 10, /* The same as heartbeat's HA_STOPRETRYMAX. */
         .call = call,
         .limit = limit,
         .interval = interval,
@@ -284,7 +286,7 @@ static void stop(struct resource *r)
         program_stop(r);
 }
 
-/* On a disk that hangs it is as an action that does not end. */
+/* A search for the script that hangs on its disk is treated like an action that has timed out. */
 static bool expired(struct resource *r)
 {
         seek_no_more(r);

@@ -1,11 +1,12 @@
-/* service.c - the kind `service`: a unit of systemd.
+/* The resource type `service`, a systemd unit.
  *
- * Whatever is heard, of jobs, changes or a systemd that was away, leads to one question: how is the unit now?
- * The answer is judged by what the resource is about (starting, started, stopping). So nothing depends on a
- * signal that may get lost; while something is awaited the question is put anew every second.
+ * Every notification, such as a finished job, a property change or a reconnection, only triggers a query of
+ * the unit's current state. The reply is interpreted according to the state of the resource (starting,
+ * started or stopping). No decision depends on a signal that might be lost: during a start or stop, the query
+ * is repeated every second.
  *
- * A unit that systemd or a person restarts has not failed at once: it has start-timeout to be up again, and
- * is that when it stays up for a while. */
+ * A unit that systemd or an operator restarts does not count as failed immediately. It has `start-timeout` to
+ * come back, and has recovered once it stays up for a while. */
 #include "base/duration.h"
 #include "base/text.h"
 #include "problem/readiness.h"
@@ -22,11 +23,13 @@
 #include <sys/file.h>
 #include <unistd.h>
 
-#define KILL_GRACE    span_s(5)
-#define ASK_ANEW      span_ms(250) /* of a systemd that is away for a moment: it takes a third of a second */
-#define LOOK_ANEW     span_s(1)
-#define STEADY_MOST   span_s(10)
-#define ORDERS_COME   span_ms(500) /* after systemd has told a unit and havend to end at the same moment */
+#define KILL_GRACE span_s(5)
+/* The retry delay while systemd is away, typically for a third of a second. */
+#define ASK_ANEW    span_ms(250)
+#define LOOK_ANEW   span_s(1)
+#define STEADY_MOST span_s(10)
+/* The time for havend's own stop to begin if systemd stops the unit and havend at once. */
+#define ORDERS_COME   span_ms(500)
 #define JOB_PATH      96
 #define QUERY_EVERY   span_s(20)
 #define QUERY_TIMEOUT span_s(15)
@@ -34,19 +37,19 @@
 struct service {
         struct resource r;
         struct bus_unit *unit;
-        struct loop_timer *again; /* to ask anew */
-        enum bus_order order;     /* the last one of this start or stop */
-        bool ordered;             /* there is one */
-        bool taken;               /* and systemd has it */
-        char job[JOB_PATH];       /* what it has queued for it; "" when that has ended, or is not known */
-        char refusal[160];        /* what systemd has against the order to stop it; "" for nothing */
-        instant fell;             /* started, but not up since then, or only for moments; 0: it is well */
-        bool up;                  /* at the last look while that is so */
-        bool stopped;             /* somebody has stopped it, and nothing is under way that starts it */
-        int keeps;    /* lock on the file that tells systemd to leave it running; -1: it need not */
-        bool meddled; /* a job of somebody else has ended since it was up */
+        struct loop_timer *again; /* Repeats the query or the command. */
+        enum bus_order order;     /* The last command of this start or stop. */
+        bool ordered;             /* `order` is valid. */
+        bool taken;               /* systemd has responded to `order`. */
+        char job[JOB_PATH];       /* The path of the job that systemd queued for `order`; "" if unknown. */
+        char refusal[160];        /* systemd's reason for refusing the stop, or "". */
+        instant fell; /* Since when the started unit has been down or unstable; 0 if it is healthy. */
+        bool up;      /* The unit was up at the last query; relevant while `fell` is set. */
+        bool stopped; /* The unit was stopped outside haven, and no job is starting it. */
+        int keeps;    /* The locked file for bus_keep(), or -1. */
+        bool meddled; /* A job that haven did not request has finished since the unit was last up. */
         struct readiness readiness;
-        struct unit_command command; /* as systemd last reported it */
+        struct unit_command command; /* The unit's command, as systemd last reported it. */
         struct prerequisites *prerequisites;
 };
 
@@ -78,23 +81,24 @@ static bool is_up(const struct bus_unit_state *state)
                !strcmp(state->active, "refreshing");
 }
 
-/* And stays so, as far as systemd is concerned. */
+/* Returns true if the unit is down, and has no queued job that could change that. */
 static bool is_down(const struct bus_unit_state *state)
 {
         return (!strcmp(state->active, "inactive") || !strcmp(state->active, "failed")) && !state->job[0];
 }
 
-/* ---- orders ---- */
+/* ---- Commands ---- */
 
 static void look_now(struct service *s)
 {
-        /* without a connection: on_again() will come */
+        /* If there is no connection, `on_again` repeats the query later. */
         bus_look(s->unit);
         if (s->r.state == RESOURCE_STARTING || s->r.state == RESOURCE_STOPPING)
                 loop_timer_set(s->again, LOOK_ANEW);
 }
 
-/* 0, or a negative errno: then it is given as soon as there is a connection. */
+/* Sends a command to systemd. Returns 0, or a negative errno if there is no connection; the command is then
+ * sent after reconnecting. */
 static int order(struct service *s, enum bus_order what)
 {
         s->order = what;
@@ -104,7 +108,7 @@ static int order(struct service *s, enum bus_order what)
         return bus_order(s->unit, what);
 }
 
-/* Something may have got lost, or time has passed. */
+/* Repeats the pending command or query, after a timeout or a reconnection. */
 static void go_on(void *user)
 {
         struct service *s = user;
@@ -125,11 +129,11 @@ static void go_on(void *user)
                 break;
         case RESOURCE_UNKNOWN:
         case RESOURCE_FAILED:
-        case RESOURCE_STOP_FAILED: break; /* waits for an order */
+        case RESOURCE_STOP_FAILED: break; /* Wait for the group's next command. */
         }
 }
 
-/* It runs, and when it ends is ours to say: at a shutdown the group is handed over first. */
+/* Keeps systemd from stopping the running unit at system shutdown, so that haven can move the group first. */
 static void keep(struct service *s)
 {
         const struct resource *r = &s->r;
@@ -172,7 +176,8 @@ static void start(struct resource *r)
                              bus_trouble(r->world->bus));
 }
 
-/* It is looked at first: what is not there, or cannot be, needs no order to stop. */
+/* Queries the unit before stopping it, because a unit that is down or does not exist needs no stop
+ * command. */
 static void stop(struct resource *r)
 {
         struct service *s = of(r);
@@ -192,7 +197,7 @@ static void look(struct resource *r)
                 resource_say(r, RESOURCE_EV_ABSENT, "%s", bus_trouble(r->world->bus));
 }
 
-/* ---- how it is ---- */
+/* ---- The state of the unit ---- */
 
 static void judge_start(struct service *s, const struct bus_unit_state *state)
 {
@@ -229,7 +234,8 @@ static void judge_stop(struct service *s, const struct bus_unit_state *state)
                                            : "something outside of haven has started the unit again");
 }
 
-/* How long it must be up to be up again: a unit that dies at once, again and again, is active for moments. */
+/* Returns how long the unit must stay up to count as recovered. A unit that keeps crashing is briefly active
+ * after each restart. */
 static span steady(const struct resource *r)
 {
         return span_min(STEADY_MOST, span_us(r->config.start_timeout.us / 4));
@@ -245,7 +251,7 @@ static void judge_started(struct service *s, const struct bus_unit_state *state)
         if (is_down(state) && s->stopped)
                 return;
         s->stopped = is_down(state) && s->meddled && !strcmp(state->active, "inactive");
-        if (s->stopped) { /* perhaps with all of this machine: then we are about to hear of it */
+        if (s->stopped) { /* If the whole machine is shutting down, havend is about to be stopped too. */
                 text_format(r->text, sizeof(r->text), "%s is inactive: it was stopped outside of haven",
                             r->config.unit);
                 resource_timer(r, ORDERS_COME);
@@ -272,7 +278,7 @@ static void judge_started(struct service *s, const struct bus_unit_state *state)
         resource_timer(r, span_max(left, span_us(1)));
 }
 
-/* Somebody else starts and stops it where it is not ours to run. */
+/* Detects that the unit was started or stopped outside haven while the resource is stopped. */
 static void judge_stopped(struct service *s, const struct bus_unit_state *state)
 {
         struct resource *r = &s->r;
@@ -305,11 +311,11 @@ static void on_state(void *user, const struct bus_unit_state *state)
                 break;
         case RESOURCE_UNKNOWN:
         case RESOURCE_FAILED:
-        case RESOURCE_STOP_FAILED: break; /* a state nobody waits for any more */
+        case RESOURCE_STOP_FAILED: break; /* No operation is waiting for this reply. */
         }
 }
 
-/* ---- what else systemd says ---- */
+/* ---- Other replies and signals ---- */
 
 static void on_taken(void *user, enum bus_order what, const char *job)
 {
@@ -330,7 +336,7 @@ static void on_order_failed(void *user, enum bus_order what, enum bus_error erro
         } else if (what == BUS_START) {
                 resource_say(&s->r, error == BUS_NEVER ? RESOURCE_EV_START_REFUSED : RESOURCE_EV_START_FAILED,
                              "%s", text);
-        } else { /* it may be gone meanwhile, which is all that was wanted */
+        } else { /* The unit might have stopped anyway, which is sufficient. */
                 s->taken = true;
                 text_copy(s->refusal, sizeof(s->refusal), text);
                 look_now(s);
@@ -349,7 +355,7 @@ static void on_look_failed(void *user, enum bus_error error, const char *text)
                              text);
         else if (r->state == RESOURCE_LOOKING)
                 resource_say(r, error == BUS_NEVER ? RESOURCE_EV_ABSENT : RESOURCE_EV_UNCLEAR, "%s", text);
-        else if (r->state == RESOURCE_STARTED) /* looked at again when something changes */
+        else if (r->state == RESOURCE_STARTED) /* The next change triggers another query. */
                 resource_say(r, RESOURCE_EV_NOTE,
                              "cannot query the state of %s: %s; haven assumes that the unit is still running",
                              r->config.unit, text);
@@ -365,7 +371,7 @@ static void on_changed(void *user)
         case RESOURCE_STARTED:
         case RESOURCE_STOPPING: bus_look(s->unit); break;
         case RESOURCE_STOPPED:
-                /* looking at a unit that does not run loads and unloads it, which is one more change */
+                /* Querying an inactive unit loads and unloads it, which would signal another change. */
                 if (s->r.stray)
                         bus_look(s->unit);
                 break;
@@ -392,7 +398,7 @@ static void on_job(void *user, const char *job, bool own, const char *result)
                 s->meddled = true;
 }
 
-/* ---- readiness ---- */
+/* ---- Readiness ---- */
 
 static void on_load_failed(void *user, const char *error)
 {
@@ -408,7 +414,7 @@ static void on_load_state(void *user, const char *load_state, const struct unit_
 
         if (strcmp(s->command.program, command->program) != 0 ||
             strcmp(s->command.user, command->user) != 0) {
-                prerequisites_free(s->prerequisites); /* the result is about another command */
+                prerequisites_free(s->prerequisites); /* The last result is for another command. */
                 s->prerequisites = NULL;
         }
         s->command = *command;
@@ -420,7 +426,8 @@ static void on_load_state(void *user, const char *load_state, const struct unit_
                                  load_state);
 }
 
-/* The user's access to the program is not tested, because the unit can grant groups and privileges. */
+/* Checks that the unit's user and program exist. The user's access to the program is not tested, because the
+ * unit can grant groups and privileges. */
 static void check_command(struct service *s, const struct problem_sink *to)
 {
         const struct unit_command *c = &s->command;
@@ -445,7 +452,7 @@ static void readiness(struct resource *r, const struct problem_sink *to)
         if (readiness_due(check, to) && bus_query_load(of(r)->unit) < 0)
                 readiness_failed(check, to->now, &systemd_unreachable, "%s", bus_trouble(r->world->bus));
         if (check->failures > 0 && check->type == &systemd_unreachable)
-                about.object = "program systemd"; /* one problem for all services of the group */
+                about.object = "program systemd"; /* One problem covers all services of the group. */
         readiness_report(check, &about);
         check_command(of(r), to);
 }
@@ -462,7 +469,7 @@ static const struct bus_unit_events events = {
         .on_order_failed = on_order_failed,
 };
 
-/* ---- time is up ---- */
+/* ---- Timeouts ---- */
 
 static bool stop_expired(struct service *s)
 {
@@ -489,7 +496,8 @@ static bool start_expired(struct service *s)
         return trouble[0];
 }
 
-/* It was not well, and is steady again or never will be. */
+/* Ends a period in which the started unit was down or unstable, and reports that it has recovered or
+ * failed. */
 static bool spell_is_over(struct service *s)
 {
         struct resource *r = &s->r;

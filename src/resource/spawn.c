@@ -1,3 +1,4 @@
+/* Creates the processes of resources with clone3(), or with fork() where clone3() is unavailable. */
 #include "resource/spawn.h"
 
 #include "child/ordinary.h"
@@ -15,11 +16,11 @@
 #include <unistd.h>
 
 #ifndef P_PIDFD
-#define P_PIDFD 3 /* waitid(2), Linux 5.4 */
+#define P_PIDFD 3 /* See waitid(2); available since Linux 5.4. */
 #endif
 
-/* In the child, where only async-signal-safe calls are right: another thread of the core may hold any lock.
- */
+/* Prints an error and exits. This runs in the child, where only async-signal-safe calls are allowed, because
+ * another thread of haven-core might have held a lock at the time of the fork. */
 static void say_and_exit(const char *what, const char *path)
 {
         const char *why = strerrordesc_np(errno);
@@ -57,7 +58,7 @@ static pid_t try_clone3(const struct spawn_want *want, int cgroup_fd, int *ret_p
         return (pid_t)syscall(SYS_clone3, &args, sizeof(args));
 }
 
-/* Kernels and containers without clone3() or CLONE_INTO_CGROUP. */
+/* The fallback for kernels and containers without clone3() or CLONE_INTO_CGROUP. */
 static pid_t fork_with_pidfd(int *ret_pidfd)
 {
         pid_t pid = fork();
@@ -87,7 +88,8 @@ int spawn_program(const struct spawn_want *want, pid_t *ret_pid, int *ret_pidfd)
                 if (cgroup_fd == -1)
                         return -errno;
         }
-        /* no handler of ours may run in the child, and no signal be lost there */
+        /* Block all signals. The parent's handlers must not run in the child, and signals sent to the child
+         * must stay pending. */
         sigfillset(&all);
         pthread_sigmask(SIG_SETMASK, &all, &before);
         pid_t pid = try_clone3(want, cgroup_fd, &pidfd);

@@ -1,8 +1,9 @@
-/* spawn.h - starts a program clean of what the core is: ordinary scheduling, default signals, no descriptor
- * but the given ones, a session of its own; inside a cgroup and new namespaces where wanted.
+/* Starts the programs of resources without haven-core's special settings. A program gets the normal
+ * scheduling class, default signal handling, only the given descriptors, and its own session. It can also be
+ * placed in a cgroup and in new namespaces.
  *
- * It does not wait for the program to be executed, since that needs processor time which a busy machine may
- * give late: a program that cannot be executed says so on its standard error and exits with 127. */
+ * The caller does not wait for execve(), because a busy machine can be slow to schedule the child. If the
+ * program cannot be executed, the child prints an error to its standard error and exits with status 127. */
 #pragma once
 
 #include <stdbool.h>
@@ -10,25 +11,26 @@
 #include <sys/types.h>
 
 struct spawn_want {
-        char *const *argv; /* argv[0] is the path */
+        char *const *argv; /* argv[0] is the path of the program. */
         char *const *env;
-        const char *cgroup;   /* directory, "" for none */
-        bool namespaces;      /* be the init of a new PID namespace with mounts of its own */
-        bool signals_blocked; /* it starts with all signals blocked, so that none is lost before it can read
-                                 them */
-        const int *fd;        /* they become 0, 1, 2, ... */
+        const char *cgroup; /* The directory of the cgroup, or "" for none. */
+        bool namespaces;    /* Run as the init process of a new PID namespace, with a new mount namespace. */
+        /* Start with all signals blocked, so that none is lost before the program can read them. */
+        bool signals_blocked;
+        const int *fd; /* fd[i] becomes descriptor i of the child. */
         size_t fd_count;
 };
 
-/* Returns 0 and the child with a descriptor of it that becomes readable when it ends (the caller closes it
- * and collects the child with spawn_collect()), or a negative errno: with `namespaces`, -EPERM, -EINVAL,
- * -ENOSPC or -ENOSYS when the kernel refuses these. */
+/* Starts the program, and stores its PID and a pidfd that becomes readable when it exits. The caller reaps
+ * the child with spawn_collect() and closes the pidfd. Returns 0 or a negative errno. With `namespaces`, the
+ * errors -EPERM, -EINVAL, -ENOSPC and -ENOSYS mean that the kernel refuses to create the namespaces. */
 int spawn_program(const struct spawn_want *want, pid_t *ret_pid, int *ret_pidfd);
 
-/* Takes the exit status of an ended child as waitpid() gives it. -ECHILD: not our child, its status is
- * unknown; -EAGAIN: it has not ended. */
+/* Reaps a child and stores its wait status. Returns 0, -EAGAIN if the process is still running, or -ECHILD if
+ * it is not a child of this process, so that its status is unknown. */
 int spawn_collect(int pidfd, int *ret_status);
 
-/* "exited with status 3", "was killed by SIGSEGV (11)". */
+/* spawn_status_format() describes a wait status, for example as "exited with status 3" or "was killed by
+ * SIGSEGV (11)". */
 #define SPAWN_STATUS_TEXT 64
 const char *spawn_status_format(int status, char text[static SPAWN_STATUS_TEXT]);

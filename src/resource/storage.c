@@ -1,4 +1,5 @@
-/* Problems and readiness checks of the resource types `filesystem`, `nfs` and `gluster`. */
+/* Raises the problems that the helpers of `filesystem`, `nfs` and `gluster` resources report, and runs the
+ * readiness checks of these resources on standby nodes. */
 #include "resource/storage.h"
 
 #include "base/mounts.h"
@@ -23,7 +24,7 @@
 /* A problem that a helper program has printed. */
 struct finding {
         const struct problem_type *type;
-        char node[PROBLEM_NAME_SIZE]; /* "": this node; "*": the whole cluster */
+        char node[PROBLEM_NAME_SIZE]; /* The affected node: "" for this node, or "*" for the whole cluster. */
         char cause[PROBLEM_TEXT_SIZE];
 };
 
@@ -32,13 +33,14 @@ struct storage {
         const char *helper;
         struct prerequisites *prerequisites;
         struct readiness
-                standby; /* the helper's action "ready", while the resource is stopped on this node */
+                /* The helper's action "ready", which runs while the resource is stopped on this node. */
+                standby;
         struct action *probe;
         size_t count;
-        struct finding finding[FINDINGS_MAX]; /* of the last health check */
-        bool repeated[FINDINGS_MAX];          /* the check before it had the same finding */
-        instant repeat_at;                    /* of an early health check that confirms a new finding */
-        instant overdue_at;                   /* of the result of the health check in progress */
+        struct finding finding[FINDINGS_MAX]; /* The findings of the last health check. */
+        bool repeated[FINDINGS_MAX];          /* The previous check had the same finding. */
+        instant repeat_at;  /* When to run an early health check that confirms a new finding. */
+        instant overdue_at; /* When the running health check counts as hung. */
 };
 
 static const struct problem_type device_unusable = {
@@ -167,7 +169,7 @@ static const struct problem_type *const reported_types[] = {
         &module_missing,     &port_in_use,          &status_unknown, &key_unusable,      &locking_unavailable,
 };
 
-/* --- the output of the helper programs --- */
+/* --- Output of the helper programs --- */
 
 /* Parses "CODE:NODE:CAUSE". */
 static bool parse_finding(const char *text, struct finding *ret_finding)
@@ -199,7 +201,7 @@ static size_t parse_findings(const char *output, struct finding *list, size_t ca
         return count;
 }
 
-/* --- a resource that is running --- */
+/* --- Running resources --- */
 
 void storage_monitored(struct storage *s, const struct action_result *result)
 {
@@ -227,7 +229,8 @@ static bool is_offline(const struct engine_setup *setup, const char *node)
         return index >= 0 && index != setup->self && setup->is_silent && setup->is_silent(setup->user, index);
 }
 
-/* A condition with a delay may be transient, so one health check does not confirm it. */
+/* Raises the findings of the last health check. A problem type with a delay can be transient, so a single
+ * health check does not confirm it. */
 static void raise_findings(const struct storage *s, const struct problem_sink *to)
 {
         for (size_t i = 0; i < s->count; i++) {
@@ -243,7 +246,8 @@ static void raise_findings(const struct storage *s, const struct problem_sink *t
         }
 }
 
-/* Two intervals of a GlusterFS volume, or its timeout, would be too long to wait for a problem. */
+/* Runs an early health check to confirm a new finding, and reports a hung check of a GlusterFS volume.
+ * Waiting for two regular intervals, or for the check's timeout, would delay the problem too long. */
 static void follow_health_check(struct storage *s, const struct problem_sink *to)
 {
         struct program *p = s->p;
@@ -260,9 +264,10 @@ static void follow_health_check(struct storage *s, const struct problem_sink *to
                         ->confirmed = true;
 }
 
-/* --- a resource that is stopped --- */
+/* --- Stopped resources --- */
 
-/* Whether a resource that starts earlier runs programs which may attach the disk or mount something. */
+/* Returns true if an earlier resource or group runs programs that might attach the disk or mount
+ * something. */
 static bool follows_foreign_code(const struct config_group *g, const struct config_resource *own)
 {
         if ((g->after && g->after[0]) || (g->with && g->with[0]))
@@ -277,7 +282,7 @@ static bool follows_foreign_code(const struct config_group *g, const struct conf
         return false;
 }
 
-/* Whether another configured file system is mounted on or above the mount point. */
+/* Returns true if another configured file system is mounted on or above the mount point. */
 static bool is_on_other_filesystem(const struct config *config, const struct resource *r)
 {
         for (const struct config_group *g = config->group; g < config->group + config->group_count; g++)
@@ -295,8 +300,8 @@ static bool is_on_drbd(const struct config_group *g)
         return copy && copy->kind == RESOURCE_DRBD;
 }
 
-/* A standby node has neither a DRBD device nor a logical volume to read, nor a key file on a file system of a group. A
- * `key-command` is never run, because it might have side effects. */
+/* Returns true if a standby node can test the LUKS key. It cannot read a DRBD device, a logical volume, or a
+ * key file on a file system of a group. A `key-command` is never run, because it might have side effects. */
 static bool can_test_key(const struct config *config, const struct config_group *own,
                          const struct config_resource *fs)
 {
@@ -323,7 +328,7 @@ static void on_probed(void *user, const struct action_result *result)
         struct finding f;
 
         s->probe = NULL;
-        if (!s->standby.running) /* the resource has been started meanwhile */
+        if (!s->standby.running) /* The resource has been started meanwhile. */
                 return;
         if (action_succeeded(result))
                 readiness_passed(&s->standby, instant_now());
@@ -334,7 +339,8 @@ static void on_probed(void *user, const struct action_result *result)
                                  "cannot check whether this node could start the resource: %s", result->text);
 }
 
-/* Whether another configured NFS server, which never shares a node with this one, listens on all addresses of one of its ports. */
+/* Returns true if the NFS server of another group listens on all addresses on one of this server's ports.
+ * Such a server never runs on the same node as this one. */
 static bool shares_port(const struct config *config, const struct resource *r)
 {
         for (const struct config_group *g = config->group; g < config->group + config->group_count; g++)
@@ -346,7 +352,7 @@ static bool shares_port(const struct config *config, const struct resource *r)
         return false;
 }
 
-/* NULL: no memory. */
+/* Returns the environment for the action "ready", or NULL if memory runs out. */
 static char **probe_environment(const struct program *p, const struct config_group *g)
 {
         const struct engine_setup *setup = &p->r.world->setup;
@@ -369,7 +375,8 @@ static char **probe_environment(const struct program *p, const struct config_gro
         return filesystem_environment(p, &call);
 }
 
-/* The probe is never killed: a read that hangs would survive that, and further probes would pile up behind it. */
+/* Starts the action "ready". It is never killed, because a hung read would survive the kill, and further
+ * probes would pile up behind it. */
 static void start_probe(struct storage *s, const struct config_group *g)
 {
         char **environment = probe_environment(s->p, g);
@@ -384,7 +391,8 @@ static void start_probe(struct storage *s, const struct config_group *g)
                                  strerror(-error));
 }
 
-/* While the resource is running, its health check takes the place of this one. */
+/* Runs the readiness check of a stopped resource. While the resource is running, its health check is used
+ * instead. */
 static void check_standby(struct storage *s, const struct problem_sink *to)
 {
         const struct resource *r = &s->p->r;
@@ -406,7 +414,7 @@ static void check_standby(struct storage *s, const struct problem_sink *to)
                 readiness_report(&s->standby, to);
 }
 
-/* --- programs and files --- */
+/* --- Programs and files --- */
 
 static void check_prerequisites(struct storage *s, const struct problem_sink *to)
 {

@@ -1,3 +1,5 @@
+/* Stores the node attributes and roles of promotable agents in replicated notes, and serves the queries of
+ * haven-crm. */
 #include "resource/tools.h"
 
 #include "base/log.h"
@@ -14,10 +16,10 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#define ASKING_MAX 32          /* tools at a time */
-#define AGAIN      span_ms(50) /* between two looks whether all nodes have it */
-#define PATIENCE   span_s(20)  /* then it is an error, and never "there is none" */
-#define EVER       "ever"      /* outlives havend */
+#define ASKING_MAX 32          /* The maximum number of concurrent queries. */
+#define AGAIN      span_ms(50) /* The interval for polling whether all nodes have a note. */
+#define PATIENCE   span_s(20)  /* After this timeout, the reply is an error, never "not set". */
+#define EVER       "ever"      /* The lifetime of an attribute that survives a restart of havend. */
 #define FIELDS     5
 
 static const char *const names[] = {"crm_master", "crm_attribute", "attrd_updater", "crm_node",
@@ -25,12 +27,13 @@ static const char *const names[] = {"crm_master", "crm_attribute", "attrd_update
 
 struct asking {
         struct tools *tools;
-        int fd; /* -1: free */
+        int fd; /* -1 if this slot is free. */
         struct loop_watch *readable;
         instant since;
-        char wait[TOOLS_TEXT]; /* for this note to be everywhere; "": for notes to be whole */
+        /* The note that must reach all nodes; "" to wait for the notes of all nodes. */
+        char wait[TOOLS_TEXT];
         bool waits;
-        char text[TOOLS_TEXT]; /* the question */
+        char text[TOOLS_TEXT]; /* The query. */
 };
 
 struct tools {
@@ -42,7 +45,7 @@ struct tools {
         char directory[PATH_MAX];
 };
 
-/* --- attributes --- */
+/* --- Attributes --- */
 
 static const char *note(const struct resource_world *w, const char *name)
 {
@@ -68,7 +71,8 @@ static bool is_online(const struct resource_world *w, size_t node)
         return (int)node == w->setup.self || !w->setup.is_silent(w->setup.user, (int)node);
 }
 
-/* As under Pacemaker: agents wait for the score of a dead node to be gone before they give another one its own. */
+/* Returns true if the node is offline. Its transient attributes then disappear, as under Pacemaker. Agents
+ * wait for the score of a failed node to disappear before they set a score for another node. */
 static bool is_lost(const struct resource_world *w, const char *node)
 {
         int n = config_find_node(w->setup.config, node);
@@ -129,7 +133,7 @@ void tools_set_role(const struct resource_world *w, const char *resource, char r
         w->setup.notes->put(w->setup.user, name, (char[]){role, '\0'});
 }
 
-/* --- questions --- */
+/* --- Queries --- */
 
 static void end(struct asking *a)
 {
@@ -151,7 +155,8 @@ static void __attribute__((format(printf, 2, 3))) answer(struct asking *a, const
         end(a);
 }
 
-/* "node alpha 1" for each, "role redis heartbeat:redis alpha p" for each copy. */
+/* Replies with a line such as "node alpha 1" for each node, and "role redis heartbeat:redis alpha p" for each
+ * instance. */
 static void answer_view(struct asking *a)
 {
         const struct resource_world *w = a->tools->world;
@@ -254,7 +259,7 @@ static void on_question(void *user, int events)
         if (n == -1 && (errno == EAGAIN || errno == EINTR))
                 return;
         if (n <= 0 || a->waits) {
-                end(a); /* it has given up */
+                end(a); /* The tool has given up. */
                 return;
         }
         a->text[n] = '\0';
@@ -285,7 +290,7 @@ static void on_knock(void *user, int events)
                 close(fd);
 }
 
-/* --- life --- */
+/* --- Setup and cleanup --- */
 
 static int make_directory(struct tools *t)
 {

@@ -1,9 +1,10 @@
-/* tools.h - what promotable agents find in the place of Pacemaker's tools: crm_master, crm_attribute and their like
- * (src/agent/crm.c), in a directory that only they are told of, and a socket over which these ask here.
+/* haven-core's side of the emulated Pacemaker tools for promotable agents, such as crm_master and
+ * crm_attribute (src/agent/crm.c). This module creates the tools in a directory that only these agents have
+ * in their PATH, and answers their queries on a socket.
  *
- * An attribute belongs to a node, or to the cluster ("*"), and every node has it (struct engine_notes). A tool has
- * its answer only when that is true: a value that was set is on every node that is heard, and one that is missing is
- * missing everywhere. */
+ * An attribute belongs to a node or to the cluster ("*"), and is replicated to all nodes (struct
+ * engine_notes). A tool gets its reply only when the reply is true for the whole cluster. A value that was
+ * set has reached every online node, and a value that is reported as missing is missing on all of them. */
 #pragma once
 
 #include "resource/kind.h"
@@ -12,16 +13,18 @@
 
 struct tools;
 
-/* Makes world->tools, once. 0 or a negative errno. */
+/* Creates world->tools, unless it already exists. Returns 0 or a negative errno. */
 int tools_open(struct resource_world *world);
-/* NULL: nothing. */
+/* Accepts NULL. */
 void tools_free(struct tools *t);
-/* Where they lie. */
+/* Returns the directory that contains the tools. */
 const char *tools_directory(const struct tools *t);
 
-/* NULL: the node has no such attribute, or had it in an earlier life, or has it for this one and is not heard any more.
- * Valid until the next call of anything here. */
+/* Returns a node attribute, or NULL if it is not set. A transient attribute also counts as not set if the
+ * node is offline, or has restarted havend since setting it. The string is valid until the next call to this
+ * module. */
 const char *tools_attribute(const struct resource_world *w, const char *node, const char *name);
-/* What the resource is on that node, as it has said last: 'u' runs, 'p' is promoted, '-' does neither. */
+/* Returns the last reported role of the resource on that node: 'u' for unpromoted, 'p' for promoted, or '-'
+ * for not running. */
 char tools_role(const struct resource_world *w, const char *resource, const char *node);
 void tools_set_role(const struct resource_world *w, const char *resource, char role);

@@ -13,7 +13,8 @@ struct parser {
         bool has_own_root, has_own_paths, has_dynamic_user;
 };
 
-/* Each of these functions is called inside the property's value, and need not read all of it. */
+/* Each read_*() function in the table `properties` is called inside the property's value, and need not read
+ * all of it. */
 
 static int read_start(struct parser *p)
 {
@@ -42,7 +43,8 @@ static int read_preparation(struct parser *p)
         return 0;
 }
 
-/* systemd adds the mounts of / and /tmp to many units by itself. */
+/* Sets `has_preparation` if the unit depends on a mount or a service. The mounts of / and /tmp are ignored,
+ * because systemd adds them to many units automatically. */
 static int read_dependencies(struct parser *p)
 {
         const char *unit;
@@ -73,7 +75,7 @@ static int read_root(struct parser *p)
         return r;
 }
 
-/* A numeric user is left out, because the check looks users up by name. */
+/* Reads the user name. A numeric user is ignored, because the check looks users up by name. */
 static int read_user(struct parser *p)
 {
         const char *user = "";

@@ -1,4 +1,4 @@
-/* unit_command.h - the program and the user of a systemd service, as far as a readiness check can test them. */
+/* Determines the program and the user of a systemd service, as far as a readiness check can test them. */
 #pragma once
 
 #include <limits.h>
@@ -8,10 +8,12 @@ struct bus_library;
 struct sd_bus_message;
 
 struct unit_command {
-        /* Of the first ExecStart= command. "" if there is none, if it may fail, or if the unit has its own view of the files. */
+        /* The program of the first ExecStart= command. It is "" if there is none, if the command is allowed
+         * to fail, or if the unit has its own view of the file system. */
         char program[PATH_MAX];
-        char user[LOGIN_NAME_MAX]; /* "" unless the user must exist before the unit starts */
-        bool has_preparation; /* another command, service or mount starts first, and may provide the program */
+        char user[LOGIN_NAME_MAX]; /* The user; "" unless that user must exist before the unit starts. */
+        /* Another command, service or mount starts first, and might provide the program. */
+        bool has_preparation;
 };
 
 /* Reads the reply to GetAll for all interfaces of a unit. Returns 0 or a negative errno. */
