@@ -1,3 +1,4 @@
+/* Manages the cgroup through which the supervisor can kill all processes of the groups. */
 #include "supervisor/cgroup.h"
 
 #include "base/file.h"
@@ -16,12 +17,12 @@
 #include <time.h>
 #include <unistd.h>
 
-#define MOUNTINFO_BYTES_MAX (256 * 1024) /* a machine full of containers has thousands of mounts */
+#define MOUNTINFO_BYTES_MAX (256 * 1024) /* a machine with many containers has thousands of mounts */
 #define CGROUP_BYTES_MAX    8192
-#define EMPTY_TRIES         200 /* of EMPTY_PAUSE_NS: two seconds for killed processes to vanish */
+#define EMPTY_TRIES         200 /* times EMPTY_PAUSE_NS: two seconds for killed processes to exit */
 #define EMPTY_PAUSE_NS      10000000
 
-/* The path behind "0::" (cgroups(7)): the unified hierarchy's line. */
+/* Extracts the path from the line of the unified hierarchy, which begins with "0::" (cgroups(7)). */
 static bool own_cgroup(const char *cgroup, char *own, size_t size)
 {
         const char *line = strncmp(cgroup, "0::", 3) == 0 ? cgroup : strstr(cgroup, "\n0::");
@@ -37,7 +38,7 @@ static bool own_cgroup(const char *cgroup, char *own, size_t size)
         return true;
 }
 
-/* mountinfo writes blank, tab, newline and backslash as \ooo (proc(5)). */
+/* Decodes the \ooo escapes that mountinfo uses for space, tab, newline and backslash (proc(5)). */
 static void unescape(char *text)
 {
         char *to = text;
@@ -54,7 +55,8 @@ static void unescape(char *text)
         *to = '\0';
 }
 
-/* One line: "ID PARENT MAJOR:MINOR ROOT MOUNTPOINT OPTIONS... - TYPE SOURCE OPTIONS". */
+/* Parses one line of mountinfo, and returns whether it is a cgroup2 mount. The format is "ID PARENT
+ * MAJOR:MINOR ROOT MOUNTPOINT OPTIONS... - TYPE SOURCE OPTIONS". */
 static bool cgroup2_mount(const char *line, size_t n, char root[static PATH_SIZE],
                           char point[static PATH_SIZE])
 {
@@ -79,7 +81,7 @@ static bool cgroup2_mount(const char *line, size_t n, char root[static PATH_SIZE
         return true;
 }
 
-/* What of `own` lies below the mount's root; NULL when the mount does not show it. */
+/* Returns the part of `own` that is below the mount's root, or NULL if the mount does not contain `own`. */
 static const char *below(const char *root, const char *own)
 {
         size_t n = strcmp(root, "/") == 0 ? 0 : strlen(root);
@@ -105,7 +107,8 @@ int cgroup_path_find(const char *mountinfo, const char *cgroup, char *path, size
         return -ENOENT;
 }
 
-/* Read in pieces: files of /proc have no size and may be long. Freed by the caller; NULL with errno set. */
+/* Reads a file of /proc, which reports no size, into a buffer for `max` bytes. The caller frees the result.
+ * Returns NULL and sets errno on failure. */
 static char *read_text(const char *path, size_t max)
 {
         char *text = malloc(max + 1);
@@ -165,8 +168,9 @@ static int write_file(const char *dir, const char *name, const char *text)
         return error;
 }
 
-/* Kernels before 5.14 have no cgroup.kill: one process after the other. What forks meanwhile is met in the
- * next round of the caller, or escapes it: such a kernel promises no more. */
+/* Kills the cgroup's processes one by one, for kernels before 5.14, which have no cgroup.kill. A process that
+ * is forked in the meantime is killed in the caller's next round, or escapes. Such kernels offer no better
+ * guarantee. */
 static void kill_listed(const char *dir)
 {
         char path[PATH_SIZE + 64], line[32];
@@ -183,7 +187,8 @@ static void kill_listed(const char *dir)
         fclose(procs);
 }
 
-/* Calls `visit` for every directory of the tree, the deepest first. */
+/* Calls `visit` for every directory of the tree, children before their parent. Returns the first error, or
+ * 0. */
 static int each_directory(const char *path, int (*visit)(const char *dir))
 {
         char *roots[] = {(char *)path, NULL};
@@ -224,7 +229,7 @@ int cgroup_kill(const char *path)
         return each_directory(path, visit_kill);
 }
 
-/* Killed processes take a moment to leave their cgroup. */
+/* The wait is needed because killed processes take a moment to leave their cgroup. */
 int cgroup_clear(const char *path)
 {
         const struct timespec pause = {.tv_nsec = EMPTY_PAUSE_NS};

@@ -1,7 +1,7 @@
-/* cgroup.h - the directory of cgroup2 that is ours: found, made, emptied by force, removed.
+/* Finds, creates, kills and removes the supervisor's cgroup (version 2). Every process below this cgroup was
+ * started by haven.
  *
- * cgroups(7), Documentation/admin-guide/cgroup-v2.rst. Everything below the directory was started by haven.
- */
+ * See cgroups(7) and the kernel's Documentation/admin-guide/cgroup-v2.rst. */
 #pragma once
 
 #include "base/running.h"
@@ -10,18 +10,19 @@
 #include <stddef.h>
 #include <sys/types.h>
 
-/* Behind the path of ours: the directory beside it with what outlives a release, the database servers. Their
- * data is safe with the former owner (rules.md, K1 to K8), and killing them would only cost their recovery.
- */
+/* Suffix of the sibling cgroup for database servers, which survive a forced release. A database on a former
+ * owner cannot endanger the data (docs/rules.md, K1 to K8), and killing it would only make crash recovery
+ * necessary. */
 #define CGROUP_DATA ".data"
 
-/* Where this process's own cgroup lies in the file system, from the texts of /proc/self/mountinfo and
- * /proc/self/cgroup. 0, -ENOENT if no cgroup2 is mounted that shows it, -ENAMETOOLONG. */
+/* Finds the directory of this process's cgroup from the contents of /proc/self/mountinfo and
+ * /proc/self/cgroup. Returns 0, -ENOENT if no cgroup2 mount contains it, or -ENAMETOOLONG. */
 int cgroup_path_find(const char *mountinfo, const char *cgroup, char *path, size_t size);
 
-/* Finds and makes OWN/haven.HASH for this run directory, several havends of one machine apart. What a
- * supervisor before us left in it is killed (`*ret_leftovers`: whether there was any) and removed. 0 or a
- * negative errno; then `path` is "". */
+/* Creates the cgroup haven.HASH below this process's own cgroup. HASH is derived from the run directory, to
+ * keep several havend instances on one machine apart. Processes that an earlier supervisor left in the cgroup
+ * are killed first, and *ret_leftovers tells whether there were any. Returns 0, or a negative errno with
+ * `path` set to "". */
 int cgroup_claim(const char *run_dir, char *path, size_t size, bool *ret_leftovers);
 
 /* The path that cgroup_claim() would choose in the process `pid`; 0: in this process. 0 or a negative errno. */
@@ -30,11 +31,12 @@ int cgroup_path_for(pid_t pid, const char *run_dir, char *path, size_t size);
  * moving the processes back. */
 int cgroup_move(const char *from, const char *to);
 
-/* Whether the process is of those that outlive a release; `path` is ours. */
+/* Returns whether the process is in the CGROUP_DATA sibling of the supervisor's cgroup `path`, and must
+ * therefore survive a release. */
 bool cgroup_lives_on(const char *path, pid_t pid);
 
-/* Kills every process in it and below, SIGKILL. 0 or a negative errno. */
+/* Sends SIGKILL to every process in the cgroup and below it. Returns 0 or a negative errno. */
 int cgroup_kill(const char *path);
-/* Removes it and all below, and kills what is still in one: waits two seconds at most. 0, -EBUSY when a
- * process does not die, or another negative errno. */
+/* Kills the remaining processes, waits for up to two seconds, and removes the cgroup with all its
+ * descendants. Returns 0, -EBUSY if a process does not exit, or another negative errno. */
 int cgroup_clear(const char *path);

@@ -1,3 +1,5 @@
+/* The supervisor's handling of haven-core: starts it, reads its status lines, restarts it when it exits, and
+ * stops it at shutdown. */
 #include "supervisor/supervisor.h"
 
 #include "base/duration.h"
@@ -16,14 +18,16 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-/* A core that lived so long died of something new: the next one starts at once. */
+/* If haven-core has run for this long, its exit is not treated as a startup failure, and it is restarted
+ * immediately. */
 #define CORE_SETTLED span_s(1)
-/* A shutdown is abandoned when no resource has been stopping for this long. systemd waits STOP_MARGIN longer, as
- * TimeoutStopSec in havend.service does. */
+/* A shutdown is abandoned when no resource has been stopping for this long. systemd waits STOP_MARGIN longer,
+ * which matches TimeoutStopSec in havend.service. */
 #define STOP_TIMEOUT span_s(90)
 #define STOP_MARGIN  span_s(10)
 
-/* Before the next core, by how many have died young in a row. The first comes back within its lease. */
+/* The delay before a restart, by the number of consecutive early exits. The first restarts happen before the
+ * lease expires. */
 static const int64_t restart_delay_ms[] = {0, 10, 100, 1000};
 
 static void fd_inherit(int fd, const char *name)
@@ -49,13 +53,14 @@ static void oom_restore(const struct supervisor *s)
         close(fd);
 }
 
-/* In the child: what was the supervisor's alone is undone, then the core's program. */
+/* Runs in the forked child: undoes the settings that are meant only for the supervisor, and executes
+ * haven-core. */
 static _Noreturn void core_become(const struct supervisor *s, int control, pid_t supervisor)
 {
         char *argv[OPTIONS_ARGV];
         sigset_t none;
 
-        setsid(); /* a Ctrl-C in our terminal is for the supervisor, which passes it on once */
+        setsid(); /* Only the supervisor receives Ctrl-C, so haven-core is signaled once. */
         prctl(PR_SET_PDEATHSIG, SIGTERM);
         if (getppid() != supervisor)
                 _exit(HAVEND_EXIT_FAILURE);
@@ -64,9 +69,9 @@ static _Noreturn void core_become(const struct supervisor *s, int control, pid_t
         fd_inherit(s->life_read, INHERIT_LIFE);
         fd_inherit(control, INHERIT_CONTROL);
         fd_inherit(s->lease, INHERIT_LEASE);
-        fd_inherit(s->watch, NULL); /* its number is in the ledger */
+        fd_inherit(s->watch, NULL); /* Its number is in the shared memory. */
         setenv(INHERIT_PROGRAM, s->program, 1);
-        unsetenv("NOTIFY_SOCKET"); /* NotifyAccess=main */
+        unsetenv("NOTIFY_SOCKET"); /* The unit has NotifyAccess=main. */
         options_argv(&s->options, s->core_program, argv);
         sigemptyset(&none);
         sigprocmask(SIG_SETMASK, &none, NULL);
@@ -128,7 +133,8 @@ static void on_line(struct supervisor *s, const char *line)
         if (strcmp(line, SAY_READY) == 0) {
                 s->core_ready = true;
                 daemon_ready(s);
-                if (s->stopping) /* a core that came to stop in good order what the one before it left */
+                /* This haven-core was started to stop its predecessor's resources cleanly. */
+                if (s->stopping)
                         kill(s->core, SIGTERM);
         } else if (strcmp(line, SAY_STOPPED) == 0) {
                 s->core_said_stopped = true;
@@ -152,7 +158,7 @@ bool core_hear(struct supervisor *s)
 
         if (n == -1 && (errno == EAGAIN || errno == EINTR))
                 return false;
-        if (n <= 0) { /* closed: its death is heard of by SIGCHLD */
+        if (n <= 0) { /* The socket is closed; SIGCHLD will report the exit. */
                 close(s->control);
                 s->control = -1;
                 return false;
@@ -186,7 +192,8 @@ static void end(struct supervisor *s, int exit_status)
         s->exit_status = exit_status;
 }
 
-/* It left in good order. What the ledger still names it has forgotten: ours to clear. */
+/* Handles a clean exit of haven-core. Any resource that the shared memory still lists has been overlooked,
+ * and is released by force. */
 static void core_left(struct supervisor *s)
 {
         if (release_wanted(s))
@@ -205,12 +212,14 @@ static void core_detached(struct supervisor *s, instant now)
                 s->restart_at = now;
 }
 
-/* The core of the program before is known to live: while the lease lasts, it can still save what runs. */
+/* Decides whether to fall back to the previous haven-core executable, because the new one has failed right
+ * after `haven restart`. The previous one is known to work, and can still adopt the running resources while
+ * the lease lasts. */
 static bool former_returns(struct supervisor *s, const char *how, bool young)
 {
         if (s->former_core == -1 || s->use_former)
                 return false;
-        if (!young) { /* the later one has stood its test */
+        if (!young) { /* The new executable has run long enough to be trusted. */
                 close(s->former_core);
                 s->former_core = -1;
                 return false;
@@ -251,7 +260,7 @@ void core_died(struct supervisor *s, int status, instant now)
         pid_t pid = s->core;
 
         while (s->control != -1 && core_hear(s))
-                ; /* its last words */
+                ; /* Read the remaining status lines. */
         if (s->control != -1)
                 close(s->control);
         s->control = -1;
@@ -271,14 +280,14 @@ void core_died(struct supervisor *s, int status, instant now)
                 log_info("the haven-core process (pid %d) exited normally", (int)pid);
                 core_left(s);
         } else if (s->clearing) {
-                s->restart_at = now; /* killed by us; the next one waits until nothing of it is left */
+                s->restart_at = now; /* A forced release killed it; restart when all processes are gone. */
         } else if (s->stopping && !release_wanted(s)) {
                 log_info(
                         "the haven-core process ended during shutdown (%s); it was running no resources, so nothing needs to be cleaned up",
                         how);
                 end(s, HAVEND_EXIT_OK);
         } else if (!s->ready_once) {
-                /* it has said why itself */
+                /* haven-core has already printed the reason. */
                 log_error(
                         "havend cannot start, because its haven-core process ended during startup (%s); see the preceding messages for the cause",
                         how);
@@ -302,7 +311,8 @@ void core_stop(struct supervisor *s, bool again, instant now)
         notify("STOPPING=1");
         s->stopping = true;
         s->stop_until = instant_add(now, STOP_TIMEOUT);
-        /* a core that is not ready would die of it; if it has something to adopt, it is told when it is */
+        /* SIGTERM would kill a haven-core that is not ready yet. If there are resources to adopt, on_line()
+         * sends the signal when haven-core is ready. */
         if (s->core && (s->core_ready || !release_wanted(s)))
                 kill(s->core, SIGTERM);
         else if (!s->core && !release_wanted(s))

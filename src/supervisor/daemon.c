@@ -1,3 +1,4 @@
+/* Moves havend into the background, and reports its state to the waiting parent process and to systemd. */
 #include "supervisor/supervisor.h"
 
 #include "base/log.h"
@@ -13,7 +14,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-/* In the parent: until the child says that it serves, or has died. */
+/* Runs in the parent: waits until the child is ready or has exited, and exits with the corresponding
+ * status. */
 static _Noreturn void parent_wait(int from, pid_t child)
 {
         char ready;
@@ -48,7 +50,7 @@ void daemon_begin(struct supervisor *s)
         }
         close(fds[0]);
         s->parent = fds[1];
-        setsid(); /* no terminal; none is ever opened here */
+        setsid(); /* Detach from the terminal; havend never opens another one. */
         umask(022);
         if (chdir("/") == -1)
                 log_warning("cannot change the working directory to /: %s", strerror(errno));
@@ -73,7 +75,8 @@ void daemon_ready(struct supervisor *s)
         notify("READY=1");
 }
 
-/* sd_notify(3), "Notes": a datagram to $NOTIFY_SOCKET, '@' standing for the abstract name space's NUL. */
+/* The protocol is described in sd_notify(3), "Notes": one datagram to $NOTIFY_SOCKET, in which a leading '@'
+ * stands for the NUL of an abstract socket address. */
 void notify(const char *state)
 {
         const char *path = getenv("NOTIFY_SOCKET");

@@ -1,6 +1,9 @@
-/* One supervisor program replaces another in the same process: process id, children, ledger, locks and pipes
- * stay, so that neither the core's services nor systemd notice. What the next program needs to know it finds
- * in the environment, as words "name=number"; words that it does not know it passes over. */
+/* Replaces the supervisor with a newly installed executable in the same process, for `haven restart`. The
+ * PID, the children, the shared memory, the locks and the pipes are kept, so neither the services nor systemd
+ * notice the change.
+ *
+ * The new program receives its state in an environment variable, as space-separated "name=number" pairs. It
+ * ignores names that it does not know. */
 #include "supervisor/supervisor.h"
 
 #include "base/log.h"
@@ -16,14 +19,16 @@
 #include <string.h>
 #include <unistd.h>
 
-#define HANDOVER        "HAVEN_TAKE_OVER"
-#define HANDOVER_FAILED "HAVEN_TAKE_OVER_FAILED" /* the later program could not: we are back */
+#define HANDOVER "HAVEN_TAKE_OVER"
+/* Set when the new program has failed and executes the old one. */
+#define HANDOVER_FAILED "HAVEN_TAKE_OVER_FAILED"
 #define HANDOVER_WORDS  512
-/* A core that does not end when it is told to: its lease runs on meanwhile, and the next one adopts. */
+/* The old haven-core is killed if it does not exit within this time. The lease is running out in the
+ * meantime, and the new haven-core adopts the resources either way. */
 #define HANDOVER_PATIENCE span_ms(200)
 
-/* Descriptors that outlive the change of program; one that is not there is -1. A room that gives the
- * supervisor another adds a line here. Those that are not named are made anew: signals, timer. */
+/* The descriptors that are passed to the new program; -1 stands for one that is not open. Any new descriptor
+ * that the supervisor must keep needs a row here. The signalfd and the timers are created again. */
 static const struct {
         const char *name;
         size_t at;
@@ -36,7 +41,8 @@ static const struct {
         {"ledger", offsetof(struct supervisor, ledger_fd)},
         {"control", offsetof(struct supervisor, control)},
         {"watchdog",
-         offsetof(struct supervisor, watchdog)}, /* never closed: it would bite if not opened again */
+         /* Must stay open, or the watchdog could reset the machine. */
+         offsetof(struct supervisor, watchdog)},
         {"former_core", offsetof(struct supervisor, former_core)},
         {"former", offsetof(struct supervisor, former)},
 };
@@ -62,7 +68,8 @@ static void describe(struct supervisor *s, char *text, size_t size)
                 n += snprintf(text + n, size - (size_t)n, " %s=%d", descriptors[i].name, *descriptor(s, i));
 }
 
-/* Opened before the files may be replaced: what runs now can be gone back to. */
+/* Opens the executables of the running supervisor and haven-core through /proc, so that they can be executed
+ * again even if the files have been replaced. */
 static void former_open(struct supervisor *s)
 {
         char path[64];
@@ -151,7 +158,8 @@ static bool take_word(struct supervisor *s, const char *word)
         return true;
 }
 
-/* The program before us goes on, in the same way in which we came. Returns only if that fails too. */
+/* Executes the previous supervisor, which resumes from the same environment variable. Returns only if that
+ * fails too. */
 static void go_back(struct supervisor *s, const char *words)
 {
         char *argv[OPTIONS_ARGV];
@@ -207,7 +215,9 @@ void handover_resume(struct supervisor *s)
         }
         text_copy(oom, sizeof(oom), s->oom_adjust);
         privileges_take(s);
-        text_copy(s->oom_adjust, sizeof(s->oom_adjust), oom); /* by now it reads what we have set ourselves */
+        /* privileges_take() has read the value that the previous supervisor set, so restore the original
+         * one. */
+        text_copy(s->oom_adjust, sizeof(s->oom_adjust), oom);
         if (s->former != -1)
                 close(s->former);
         s->former = -1;

@@ -1,3 +1,4 @@
+/* The lock file in the run directory, which ensures that only one havend uses that directory. */
 #include "supervisor/supervisor.h"
 
 #include "base/log.h"
@@ -13,8 +14,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* The lock file: "PID\n" of the supervisor, then "PID STARTTIME\n" of its core. Locked by flock(2) as long as
- * the supervisor lives. */
+/* Buffer size for the lock file. The file contains "PID\n" of the supervisor, followed by "PID STARTTIME\n"
+ * of haven-core. The supervisor holds a flock(2) lock on it for as long as it runs. */
 #define LOCK_TEXT 96
 
 static ssize_t lock_read(int fd, char text[static LOCK_TEXT])
@@ -25,7 +26,8 @@ static ssize_t lock_read(int fd, char text[static LOCK_TEXT])
         return n;
 }
 
-/* A core that stood still when its supervisor was killed has not left. Now two would serve one node. */
+/* Kills the haven-core of the previous supervisor if it still exists. A haven-core that was hung when its
+ * supervisor was killed has not exited, and two of them must not serve one node. */
 static void outlived_core_kill(int fd)
 {
         char text[LOCK_TEXT];
@@ -47,13 +49,15 @@ static void lock_write(int fd, const char *text)
 {
         size_t n = strlen(text);
 
-        /* for people, for the next supervisor and for who asks whether one lives (main/alive.h): never empty, also while it
-         * is written. The lock itself is flock(2)'s. */
+        /* The contents are read by operators, by the next supervisor and by havend_lives() (main/alive.h).
+         * The file is overwritten before it is truncated, so that it is never empty. The lock itself does not
+         * depend on the contents. */
         if (pwrite(fd, text, n, 0) != (ssize_t)n || ftruncate(fd, (off_t)n) == -1)
                 log_warning("cannot write %s: %s", PATH_LOCK, strerror(errno));
 }
 
-/* Opened and locked, and still the file of that name: its last owner may have removed it in between. */
+/* Opens and locks the file, and returns the descriptor or a negative errno. Retries if the previous owner has
+ * unlinked the file between the two steps. */
 static int open_locked(const char *path)
 {
         struct stat ours, named;
@@ -109,7 +113,8 @@ void lock_note_core(struct supervisor *s)
 {
         char text[LOCK_TEXT];
 
-        /* it is a copy of us until it has become the core: its start time is known, its name is not yet */
+        /* The child may not have executed haven-core yet, so it is identified by its start time and not by
+         * its name. */
         snprintf(text, sizeof(text), "%d\n%d %llu\n", (int)getpid(), (int)s->core, process_started(s->core));
         lock_write(s->lock, text);
 }

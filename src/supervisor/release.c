@@ -1,3 +1,5 @@
+/* Enforces the lease in the supervisor. If the lease has expired and haven-core has not released the node's
+ * resources, the supervisor kills haven-core and the groups' processes, and removes the virtual IPs. */
 #include "supervisor/supervisor.h"
 
 #include "base/duration.h"
@@ -13,20 +15,20 @@
 #include <string.h>
 #include <unistd.h>
 
-/* An address that the kernel would not remove is tried again; a release that the core goes on with is
- * watched.
- */
+/* Interval for retrying an address that could not be removed, and for checking on a release that haven-core
+ * is still carrying out. */
 #define LOOK_AGAIN span_s(1)
-/* So long after it meant to wake, the core stands still: far longer than a busy machine keeps a real-time
- * process. One that has just started reads its files first. */
+/* haven-core counts as hung if it is STANDSTILL late for its planned wakeup. Even a busy machine delays a
+ * real-time process far less. A haven-core that has just started gets CORE_BEGINS, because it must read its
+ * files first. */
 #define STANDSTILL  span_s(1)
 #define CORE_BEGINS span_s(10)
-/* Killed processes that do not die (in uninterruptible sleep) keep the next core waiting so long, not longer.
- */
+/* How long the restart of haven-core waits for killed processes that do not exit, for example because they
+ * are in uninterruptible sleep. */
 #define CLEAR_PATIENCE span_s(1)
 
-/* Removes what is not FREE. Without `all`, only what somebody has begun to release. Returns how many are
- * still there. */
+/* Removes the addresses that are being released from the kernel, and with `all` also those that are still
+ * held. Adds the number of removed addresses to *removed. Returns the number that could not be removed. */
 static unsigned addresses_remove(struct ledger *l, bool all, unsigned *removed)
 {
         char text[IP_TEXT];
@@ -76,7 +78,7 @@ static bool cgroup_used(const struct supervisor *s)
         return s->ledger->cgroup_root[0] != '\0' && cgroup_populated(s->ledger->cgroup_root);
 }
 
-/* The core began it, and not all of it has ended. */
+/* Returns whether a group is being released while the cgroup still has processes. */
 static bool release_unfinished(const struct supervisor *s)
 {
         return groups_in(s->ledger, LEDGER_RELEASING) > 0 && cgroup_used(s);
@@ -87,8 +89,9 @@ bool release_wanted(const struct supervisor *s)
         return ledger_holds(s->ledger) || addresses_left(s->ledger) > 0 || release_unfinished(s);
 }
 
-/* It wakes at each heartbeat and says in the ledger when it will. Seen late twice, since we may have stood
- * still with it. */
+/* Returns whether haven-core hangs. haven-core wakes for each heartbeat, and records its next wakeup time in
+ * shared memory. It must be seen late on two occasions, because the supervisor may have been paused together
+ * with it. */
 static bool core_stands_still(struct supervisor *s, instant now)
 {
         instant due = {atomic_load(&s->ledger->turn_due_us)};
@@ -102,8 +105,8 @@ static bool core_stands_still(struct supervisor *s, instant now)
         return instant_reached(now, instant_add(instant_max(due, s->turn_since), STANDSTILL));
 }
 
-/* A release that nobody goes on with. One that takes its time is the core's: it stops a service in good
- * order, and tries again what fails. */
+/* Returns whether a release is unfinished and haven-core has exited or hangs. A release that is merely slow
+ * is left to haven-core, which stops services cleanly and retries what fails. */
 static bool release_abandoned(struct supervisor *s, instant now)
 {
         return !s->clearing && release_unfinished(s) && (s->core == 0 || core_stands_still(s, now));
@@ -115,7 +118,8 @@ void release_everything(struct supervisor *s, const char *why)
         unsigned groups = groups_in(l, LEDGER_HELD) + groups_in(l, LEDGER_RELEASING), removed = 0;
         pid_t core = s->core;
 
-        /* First: what it decided before it stood still must not happen after this. */
+        /* Kill haven-core first. If it resumed later, it could complete an action that it had begun before it
+         * hung. */
         if (core)
                 kill(core, SIGKILL);
         for (size_t i = 0; i < GROUPS_MAX; i++)
@@ -172,8 +176,8 @@ void release_watch(struct supervisor *s, instant now)
 
 void release_gate(struct supervisor *s)
 {
-        /* one that an earlier havend left, shut, over an address that nobody has removed stays so; and so
-         * does ours */
+        /* The filter must keep blocking an address that has not been removed. This applies to this havend's
+         * addresses, and to those of an earlier havend if this one never finished starting. */
         if (!s->ready_once || addresses_left(s->ledger) > 0)
                 return;
         int error = gate_sweep(text_id(s->options.run_dir));
@@ -192,8 +196,11 @@ static bool is_core_or_guard(int pid)
                (strcmp(name, "haven-core\n") == 0 || strcmp(name, "haven-guard\n") == 0);
 }
 
-/* Process 1 of a container inherits every orphan in it, including those of unrelated programs. It therefore kills
- * only the core and the guards, whose commands end with them. Such a container often has no cgroup to kill. */
+/* Kills the supervisor's children, except database servers, and returns their number.
+ *
+ * As process 1 of a container, the supervisor inherits every orphan, including those of unrelated programs.
+ * It then kills only haven-core and the haven-guard processes, whose commands end with them. Such a container
+ * often has no cgroup to kill. */
 static unsigned children_kill(const struct supervisor *s)
 {
         char path[64];

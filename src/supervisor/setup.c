@@ -1,3 +1,5 @@
+/* Initializes the supervisor: locks the directories, increments the boot count, and creates the shared
+ * memory, the descriptors and the cgroup. */
 #include "supervisor/supervisor.h"
 
 #include "base/log.h"
@@ -48,12 +50,14 @@ void privileges_take(struct supervisor *s)
         protection_log(&protections);
 }
 
-/* A count that was begun at the clock and lost at once may be a few ahead of it. */
+/* Added to the clock for a new boot count. A lost count that was recently initialized from the clock may be
+ * slightly ahead of it. */
 #define BOOT_AHEAD 60
 
-/* Without a count, what stands in the state beside it is of unknown age: it is set aside, and the node starts
- * as one without state, under a count that no peer remembers higher (`haven init` begins at the clock too,
- * rules.md rule 6). 0: not even that can be written. */
+/* Creates a new boot count after the old one was lost. The age of the state file is then unknown, so the file
+ * is renamed and the node starts without state. The new count is based on the clock, like that of `haven
+ * init`, so that no peer remembers a higher one (docs/rules.md, rule 6). Returns 0 if the count cannot be
+ * written. */
 static uint64_t boot_anew(const char *state_dir)
 {
         char path[PATH_SIZE], aside[PATH_SIZE + 8];
@@ -130,7 +134,8 @@ static void cgroup_setup(struct supervisor *s)
         }
 }
 
-/* Who may write there may take back what this node has promised. */
+/* Warns if other users can write to the state directory, because they could undo the votes that this node has
+ * cast. */
 static void warn_of_others(const char *state_dir)
 {
         struct stat st;
@@ -143,7 +148,7 @@ static void warn_of_others(const char *state_dir)
                         state_dir, state_dir, state_dir);
 }
 
-/* Of two that go by one state each could promise what the other breaks. */
+/* Locks the state directory. Two havend instances with the same state could make contradictory promises. */
 static int state_take(struct supervisor *s)
 {
         int fd = state_lock(s->options.state_dir);
@@ -155,7 +160,8 @@ static int state_take(struct supervisor *s)
                           s->options.state_dir);
                 return fd;
         }
-        s->state_lock = fd < 0 ? -1 : fd; /* not there, not readable: said when it is read */
+        /* A missing or unreadable directory is reported when the state is read. */
+        s->state_lock = fd < 0 ? -1 : fd;
         return 0;
 }
 

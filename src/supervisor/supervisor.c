@@ -1,3 +1,4 @@
+/* The main program and the event loop of the supervisor, havend. */
 #include "supervisor/supervisor.h"
 
 #include "base/log.h"
@@ -12,7 +13,8 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-/* While killed descendants are awaited, their deaths wake us; this is for those that were not ours yet. */
+/* Polling interval during a forced release. SIGCHLD reports the exit of children, but not of descendants that
+ * have not been reparented to the supervisor yet. */
 #define CLEAR_LOOK span_ms(10)
 
 static void timers_set(const struct supervisor *s, instant now)
@@ -28,7 +30,8 @@ static void timers_set(const struct supervisor *s, instant now)
         if (s->clearing)
                 due = instant_min(due, instant_add(now, CLEAR_LOOK));
         timer_set(s->timer, due);
-        /* over one that the core has moved on meanwhile: then we wake, and see that there was no need */
+        /* This may overwrite a later time that haven-core has just set. The supervisor then wakes early and
+         * finds the lease renewed. */
         timer_set(s->lease, s->lease_due);
 }
 
@@ -48,7 +51,7 @@ static void on_signal(struct supervisor *s)
 
         while (read(s->signals, &info, sizeof(info)) == (ssize_t)sizeof(info)) {
                 switch (info.ssi_signo) {
-                case SIGCHLD: break; /* several may have become one: every turn reaps */
+                case SIGCHLD: break; /* Signals can be merged, so every iteration reaps children. */
                 case SIGHUP:
                         if (s->core && s->core_ready)
                                 kill(s->core, SIGHUP);
@@ -69,7 +72,7 @@ static void turn(struct supervisor *s)
                 [TIMER] = {.fd = s->timer, .events = POLLIN},
                 [LEASE] = {.fd = s->lease, .events = POLLIN},
                 [WATCH] = {.fd = s->watch, .events = POLLIN},
-                [CONTROL] = {.fd = s->control, .events = POLLIN}, /* -1: poll(2) passes over it */
+                [CONTROL] = {.fd = s->control, .events = POLLIN}, /* poll(2) ignores -1 */
         };
 
         timers_set(s, instant_now());
@@ -79,7 +82,7 @@ static void turn(struct supervisor *s)
                 return;
         }
         if (fds[TIMER].revents && read(s->timer, &count, sizeof(count)) == -1)
-                count = 0; /* set anew by then */
+                count = 0; /* The timer has been set again in the meantime. */
         if (fds[LEASE].revents && read(s->lease, &count, sizeof(count)) == -1)
                 count = 0;
         if (fds[WATCH].revents && read(s->watch, &count, sizeof(count)) == -1)
@@ -98,7 +101,8 @@ static void turn(struct supervisor *s)
         if (s->handing_over && s->core && instant_reached(now, s->handover_until)) {
                 kill(s->core, SIGKILL);
                 s->handover_until =
-                        INSTANT_NEVER; /* to die it needs a processor, and ours may be the only one */
+                        /* Do not spin: the process needs a CPU to exit, and there may be only one. */
+                        INSTANT_NEVER;
         }
         if (s->stopping && !s->done && instant_reached(now, s->stop_until))
                 core_stop(s, true, now);
@@ -136,8 +140,8 @@ static int serve(struct supervisor *s)
         return s->exit_status;
 }
 
-/* A witness holds nothing that a supervisor would have to release: another program, with the same arguments.
- */
+/* Executes haven-witness with the same arguments. A witness needs no supervisor, because it holds no
+ * resources. */
 static int become_witness(char **argv)
 {
         char path[PATH_SIZE];
@@ -182,7 +186,8 @@ int main(int argc, char **argv)
                 handover_resume(&s);
                 return serve(&s);
         }
-        /* until the start is done complaints belong on the terminal, and only they */
+        /* Until the startup is complete, log to the terminal. In the background, only warnings and errors are
+         * shown. */
         log_open("havend", true, s.options.foreground ? LOG_LEVEL_INFO : LOG_LEVEL_WARNING);
         if (!s.options.foreground)
                 daemon_begin(&s);

@@ -1,10 +1,11 @@
-/* supervisor.h - the first process of havend: starts the core and starts it again, keeps the ledger, and
- * releases what it says when the lease is over and the core has not.
+/* The supervisor, which is the first process of havend. It starts and restarts haven-core, and owns the
+ * shared memory state (main/ledger.h). If the lease expires and haven-core has not released the resources
+ * that are listed there, the supervisor releases them by force.
  *
- * Root, tiny, and dull on purpose: one thread, one poll(), no library but libc and libmnl, nothing parsed
- * that comes from outside. What it survives: any death of the core, with ledger, lease and services
- * untouched. What does not survive it: when it dies the core leaves, the kernel closes the life pipe and each
- * process's guard ends its process. */
+ * The supervisor runs as root and is deliberately minimal: it has one thread and one poll() loop, uses few
+ * libraries, and parses neither the configuration nor network input. If haven-core dies, the shared memory,
+ * the lease and the services are unaffected. If the supervisor dies, the kernel closes the life pipe.
+ * haven-core then leaves the cluster, and each haven-guard terminates its process. */
 #pragma once
 
 #include "main/inherit.h"
@@ -16,52 +17,55 @@
 
 struct supervisor {
         struct options options;
-        char program[PATH_SIZE]; /* ours, by the name under which a later one will be found */
+        char program[PATH_SIZE]; /* path of havend, where an upgrade installs the new executable */
         char core_program[PATH_SIZE];
-        char oom_adjust[16]; /* of oom_score_adj before ours: the core's; "" if unknown */
+        char oom_adjust[16]; /* original oom_score_adj, restored for haven-core; "" if unknown */
 
         int lock;
-        int state_lock; /* of the state directory; -1: there is none */
+        int state_lock; /* lock on the state directory, or -1 */
         int signals;    /* signalfd */
-        int timer;      /* timerfd, CLOCK_BOOTTIME: the earliest of all that is due but the lease */
-        int lease; /* likewise: when the lease is to be looked at again; a core that renews it moves it on */
-        int watch; /* eventfd: the core began to hold something */
+        int timer;      /* timerfd of CLOCK_BOOTTIME for all deadlines except the lease */
+        int lease;      /* timerfd for `lease_due`; haven-core postpones it with each renewal */
+        int watch;      /* eventfd with which haven-core wakes the supervisor */
         int life_read, life_write;
         int ledger_fd;
         struct ledger *ledger;
 
-        int parent; /* pipe to the process that waits for our start; -1: none, or told already */
+        int parent; /* pipe to the parent that waits for the startup, or -1 */
 
-        pid_t core;  /* 0: none runs */
-        int control; /* our end of its socket pair; -1 */
+        pid_t core;  /* PID of haven-core; 0 if it is not running */
+        int control; /* socket for the status lines of haven-core, or -1 */
         char line[32];
         size_t line_length;
         instant core_started;
-        unsigned quick_deaths; /* cores in a row that did not live for CORE_SETTLED */
-        instant restart_at;    /* INSTANT_NEVER: no core is to be started */
-        bool core_ready;       /* this one; ready_once: any so far */
+        unsigned quick_deaths; /* consecutive haven-core processes that exited within CORE_SETTLED */
+        instant restart_at;    /* when to start haven-core; INSTANT_NEVER if no start is planned */
+        bool core_ready;       /* the current haven-core has sent SAY_READY */
+        /* Some haven-core has sent SAY_READY. */
         bool ready_once;
         bool core_said_stopped;
         bool core_said_detached;
         bool detached; /* the groups stay when this process exits */
 
-        bool handing_over;      /* this core ends so that one of a later program follows */
-        instant handover_until; /* killed then */
-        int former_core;        /* the program of the core before; used when the later one does not live */
+        bool handing_over;      /* haven-core was told to exit for `haven restart` */
+        instant handover_until; /* when to kill it if it has not exited */
+        int former_core;        /* previous haven-core executable, as a fallback, or -1 */
         bool use_former;
-        int former; /* our own, while we try to become a later one; -1 */
+        int former; /* previous havend executable during `haven restart`, or -1 */
 
-        instant lease_due;  /* when the lease is to be looked at again; NEVER: nothing is held */
-        instant turn_seen;  /* when the core means to wake, as was seen last... */
-        instant turn_since; /* ...and first seen then */
-        bool clearing; /* after a release: all descendants are being killed, no core until they are gone */
-        instant clear_until; /* ...or until then */
+        instant lease_due;  /* next check of the lease; INSTANT_NEVER if nothing is held */
+        instant turn_seen;  /* haven-core's planned wakeup time, as last read */
+        instant turn_since; /* when that value was first read */
+        /* After a forced release, all descendants are being killed. haven-core is not restarted until they
+         * are gone or `clear_until` has passed. */
+        bool clearing;
+        instant clear_until;
 
-        int watchdog;         /* -1: not held */
-        bool watchdog_hungry; /* not fed, and told so */
+        int watchdog;         /* the watchdog device, or -1 if it is not open */
+        bool watchdog_hungry; /* keepalives have stopped, and this has been logged */
         instant watchdog_fed, watchdog_due;
         bool reset_begun;
-        instant reset_at; /* NEVER: no reset is wanted */
+        instant reset_at; /* when to reset the machine; INSTANT_NEVER: no reset is planned */
 
         bool stopping;
         instant stop_until;
@@ -69,25 +73,30 @@ struct supervisor {
         int exit_status;
 };
 
-/* core.c: the core's life */
-/* Starts one. False if it could not even be forked; then it is tried again later. */
+/* core.c: running haven-core */
+/* Starts haven-core. Returns false if the process could not be created; the start is then retried later. */
 bool core_start(struct supervisor *s, instant now);
-/* Its process is gone with this wait(2) status. */
+/* Handles the exit of haven-core. `status` is from wait(2). */
 void core_died(struct supervisor *s, int status, instant now);
-/* Reads what its socket has; false when there was nothing, or when it is closed (then control is -1). */
+/* Reads and handles status lines from haven-core. Returns false if there was no data, or if the socket is
+ * closed, in which case `control` becomes -1. */
 bool core_hear(struct supervisor *s);
-/* SIGTERM for us: `again` if not the first. */
+/* Begins a clean shutdown. With `again` (a second signal, or the stop timeout), releases everything by force
+ * instead. */
 void core_stop(struct supervisor *s, bool again, instant now);
 
-/* handover.c: a later program, or the same again, in our place */
-/* Becomes it, without anything that runs noticing. Returns if that cannot be; then all is as before. */
+/* handover.c: replacing the supervisor's executable */
+/* Executes the installed havend in this process, without affecting any resource. Returns only on failure,
+ * with the state unchanged. */
 void handover(struct supervisor *s);
-/* In the new program: whether there is something to go on with, and going on with it in place of the setup.
- * What is inherited cannot be used: the program before goes on. */
-/* havend --can-take-over: would this program and its core go on from such a ledger, with this configuration
- * and state? An exit status; standard error has the reason. */
+/* Implements `havend --can-take-over`: tests whether this program and its haven-core could continue with the
+ * given shared memory layout, the configuration and the state. Executes haven-core for the rest of the test,
+ * or returns an exit status. The reason for a failure is printed to standard error. */
 int handover_rehearse(struct supervisor *s);
+/* Returns whether this program was executed by handover(). */
 bool handover_found(void);
+/* Continues from the inherited state, instead of supervisor_setup(). If that state is unusable, executes the
+ * previous program again, or exits. */
 void handover_resume(struct supervisor *s);
 
 /* detach.c */
@@ -97,50 +106,61 @@ bool detach_leave(struct supervisor *s);
  * status, the reason logged. */
 int detach_resume(struct supervisor *s);
 
-/* release.c: the second dead-man's switch */
-/* Looks at lease and ledger, releases if the time has come, and sets lease_due. */
+/* release.c: enforcing the lease (level 2 in docs/safety.md, "Fencing") */
+/* Checks the lease, releases the resources by force if haven-core has failed to, and sets `lease_due`. */
 void release_watch(struct supervisor *s, instant now);
-/* Whether anything is held or half released: the core may not end for good before that is done. */
+/* Returns whether any resource is held or partly released. If so, havend must not exit before the release is
+ * complete. */
 bool release_wanted(const struct supervisor *s);
-/* Releases everything now: kills the core and every descendant, removes the addresses. */
+/* Releases everything immediately: kills haven-core and all other descendants except database servers, and
+ * removes the addresses. `why` is logged. */
 void release_everything(struct supervisor *s, const char *why);
-/* While clearing: kills what has become our child meanwhile. */
+/* While `clearing` is set, kills the processes that the supervisor has inherited as children, and clears the
+ * flag when none is left or the time is up. */
 void release_clear(struct supervisor *s, instant now);
 
-/* At the end: takes the lease gate off, unless an address is still there. */
+/* Removes the eBPF lease filter at shutdown, unless an address is still configured. */
 void release_gate(struct supervisor *s);
 
-/* watchdog.c: the fourth */
-/* Arms it when the core wants that, feeds it while that is right, resets the machine when told to. */
+/* watchdog.c: the watchdog (level 4 in docs/safety.md, "Fencing") */
+/* Arms the watchdog when haven-core asks for it, sends keepalives while that is safe, and resets the machine
+ * on request. */
 void watchdog_turn(struct supervisor *s, instant now);
+/* Returns when watchdog_turn() must be called next. */
 instant watchdog_due(const struct supervisor *s);
-/* In a later program, which got it armed: what is known of it, and fed at once if that is right. */
+/* Takes over an armed watchdog after `haven restart`, and makes a keepalive due immediately. */
 void watchdog_resume(struct supervisor *s, instant now);
-/* Before a clean end: disarms it, if nothing is held. */
+/* Disarms the watchdog at shutdown, unless an exclusive resource is still held or a reset has been
+ * requested. */
 void watchdog_end(struct supervisor *s);
 /* On a detached node, nobody counts on it: disarms it until the next core wants it again. */
 void watchdog_suspend(struct supervisor *s);
 
-/* daemon.c: what the outside sees of the start */
-/* Goes into the background; returns in the child only. The parent waits for the start and exits with its
- * status. */
+/* daemon.c: reporting the startup */
+/* Forks into the background, and returns only in the child. The parent waits until the startup has ended, and
+ * exits with its status. */
 void daemon_begin(struct supervisor *s);
-/* The start is done: tells the waiting parent and systemd (sd_notify(3)), once. */
+/* Reports a successful startup to the waiting parent and to systemd (sd_notify(3)). Later calls do
+ * nothing. */
 void daemon_ready(struct supervisor *s);
-/* One datagram to the service manager, if there is one. */
+/* Sends a notification to the service manager, if there is one. */
 void notify(const char *state);
 
 /* lock.c */
-/* One instance per run directory. 0, or an exit status, the reason logged. */
+/* Locks the run directory, so that only one havend uses it. Returns 0, or an exit status after logging the
+ * reason. */
 int lock_take(struct supervisor *s);
-/* Writes down which core runs, so that a later supervisor finds one that outlived us. */
+/* Records the PID of haven-core in the lock file, so that a later supervisor can kill a haven-core that has
+ * outlived this one. */
 void lock_note_core(struct supervisor *s);
 void lock_drop(struct supervisor *s);
 
 /* setup.c */
 /* Acquires real-time priority, locked memory and OOM protection, and logs what is unavailable. */
 void privileges_take(struct supervisor *s);
-/* Blocks what we handle and opens signalfd and timer. 0 or a negative errno. */
+/* Blocks the signals that the supervisor handles, and creates the signalfd and the timers. Returns 0 or a
+ * negative errno. */
 int signals_open(struct supervisor *s);
-/* Makes boot count, ledger, descriptors, cgroup. 0 or an exit status, the reason logged. */
+/* Takes the locks, increments the boot count, and creates the shared memory, the descriptors and the cgroup.
+ * Returns 0, or an exit status after logging the reason. */
 int supervisor_setup(struct supervisor *s);

@@ -1,10 +1,12 @@
-/* The fourth dead-man's switch: /dev/watchdog, which resets the machine when nobody feeds it
- * (linux/watchdog.h, Documentation/watchdog/watchdog-api.rst).
+/* The supervisor's control of the watchdog device, which resets the machine when it gets no keepalives
+ * (linux/watchdog.h, Documentation/watchdog/watchdog-api.rst). This is level 4 in docs/safety.md,
+ * "Fencing".
  *
- * It is fed while the lease holds or nothing is held that must not be twice (rules.md rule 31), never
- * after: others count on the reset, within twice its time, for our death feeds it once more (watchdog.h). It
- * is opened only once the first core has cleared up what an earlier boot may have left, since opening feeds
- * it; and disarmed only at a clean end. */
+ * Keepalives are sent only while the lease is valid or no exclusive resource is held (docs/rules.md, rule
+ * 31). Otherwise, the other nodes rely on a reset within twice the timeout; the death of havend causes one
+ * more keepalive (main/watchdog.h). Opening the device also counts as a keepalive, so it is opened only after
+ * the first haven-core has stopped everything that an earlier havend may have left. The watchdog is disarmed
+ * only at a clean shutdown. */
 #include "supervisor/supervisor.h"
 
 #include "base/duration.h"
@@ -23,9 +25,9 @@
 #include <unistd.h>
 
 #define OPEN_RETRY span_s(10)
-#define FEED_MOST  span_s(1) /* and a quarter of its time at most */
-#define LAST_WORDS                                                                                           \
-        span_ms(300) /* from the decision to reset until it is done: what the core tells must leave */
+#define FEED_MOST  span_s(1) /* longest keepalive interval; also at most a quarter of the timeout */
+/* Delay between the decision to reset and the reset, so that haven-core can send its last messages. */
+#define LAST_WORDS span_ms(300)
 #define SYSRQ      "/proc/sysrq-trigger"
 #define HOST_PIDNS "pid:[4026531836]" /* PROC_PID_INIT_INO, include/linux/proc_ns.h */
 
@@ -34,7 +36,8 @@ static span feed_interval(const struct supervisor *s)
         return span_min(FEED_MOST, span_us((int64_t)s->ledger->watchdog_armed_s * 1000000 / 4));
 }
 
-/* What must not be twice: data until it is free, addresses until they are gone. */
+/* Returns whether the node still has a resource that must never be active on two nodes: a group with
+ * exclusive data, or an address. Resources that are being released count too. */
 static bool exclusive_held(struct ledger *l)
 {
         for (size_t i = 0; i < GROUPS_MAX; i++)
@@ -74,7 +77,8 @@ static void failed(struct supervisor *s, const char *what, int error, instant no
         s->watchdog = -1;
 }
 
-/* 0 or 1 from sysfs; a driver's own parameter is Y or N. -1: there is no such file. */
+/* Reads a boolean from sysfs, which is 0 or 1 for an attribute, and N or Y for a module parameter. Returns -1
+ * if the file cannot be opened. */
 static int read_flag(const char *path)
 {
         char flag = '0';
@@ -87,19 +91,21 @@ static int read_flag(const char *path)
         return known && (flag == '1' || flag == 'Y');
 }
 
-/* Where the kernel was built or told so, closing never disarms. */
+/* Returns whether the kernel or the driver has the option nowayout, with which closing the device never
+ * disarms it. */
 static bool no_way_out(int fd, const struct watchdog_info *info)
 {
         char path[96];
         struct stat st;
 
-        if (strcmp((const char *)info->identity, "IPMI") == 0) /* none of the class */
+        /* The IPMI driver does not use the watchdog class. */
+        if (strcmp((const char *)info->identity, "IPMI") == 0)
                 return read_flag("/sys/module/ipmi_watchdog/parameters/nowayout") == 1;
         if (fstat(fd, &st) == -1)
                 return false;
         snprintf(path, sizeof(path), "/sys/dev/char/%u:%u/nowayout", major(st.st_rdev), minor(st.st_rdev));
         int flag = read_flag(path);
-        /* /dev/watchdog itself is a misc device; its twin in the class has the attribute */
+        /* /dev/watchdog is a misc device without this attribute, but watchdog0 is the same hardware. */
         return (flag == -1 ? read_flag("/sys/class/watchdog/watchdog0/nowayout") : flag) == 1;
 }
 
@@ -112,7 +118,8 @@ static enum watchdog_closing look_up(int fd, struct watchdog_info *ret_info)
         return watchdog_closing(ret_info, no_way_out(fd, ret_info));
 }
 
-/* Some know one time only, and say so. */
+/* Sets the timeout, and stores the actual value in *timeout. If the device has a fixed timeout, that value is
+ * used. Returns 0 or a positive errno. */
 static int set_time(int fd, int *timeout)
 {
         if (ioctl(fd, WDIOC_SETTIMEOUT, timeout) != -1)
@@ -122,7 +129,7 @@ static int set_time(int fd, int *timeout)
         return fixed && ioctl(fd, WDIOC_GETTIMEOUT, timeout) != -1 && *timeout > 0 ? 0 : error;
 }
 
-/* What could not be armed as it should is not left counting. */
+/* Disarms and closes a watchdog that could not be set up, so that it does not reset the machine. */
 static void give_up(struct supervisor *s, const char *what, int error, instant now)
 {
         if (write(s->watchdog, "V", 1) != 1)
@@ -162,7 +169,7 @@ static void arm(struct supervisor *s, instant now)
                 give_up(s, "cannot set its timeout", error, now);
                 return;
         }
-        /* IPMI's counts from its first feeding only */
+        /* The IPMI watchdog starts its countdown only with the first keepalive. */
         if (ioctl(s->watchdog, WDIOC_KEEPALIVE, 0) == -1) {
                 give_up(s, "cannot send a keepalive", errno, now);
                 return;
@@ -186,9 +193,9 @@ void watchdog_resume(struct supervisor *s, instant now)
                 return;
         enum watchdog_closing closing = look_up(s->watchdog, &info);
         s->ledger->watchdog_disarms = closing != WATCHDOG_GOES_ON;
-        if (closing == WATCHDOG_DISARMED) /* the program before may not have known */
+        if (closing == WATCHDOG_DISARMED) /* The previous release may not have detected this. */
                 atomic_store(&s->ledger->watchdog_state, LEDGER_WATCHDOG_LOOSE);
-        s->watchdog_fed = instant_sub(now, feed_interval(s)); /* at the latest */
+        s->watchdog_fed = instant_sub(now, feed_interval(s)); /* An estimate; the actual time is unknown. */
         s->watchdog_due = now;
 }
 
@@ -202,7 +209,8 @@ static void feed(struct supervisor *s, instant now)
         s->watchdog_fed = now;
         s->watchdog_due = instant_add(now, feed_interval(s));
         s->watchdog_hungry = false;
-        /* we stood still between the look at the lease and the food: it would have bitten then */
+        /* The supervisor may have been paused between the check of the lease and the keepalive. The keepalive
+         * was then not allowed, so reset the machine at the time when the watchdog would have done so. */
         if (!may_feed(s, instant_now()))
                 s->reset_at = instant_min(s->reset_at, bites);
 }
@@ -220,10 +228,12 @@ static void hunger(struct supervisor *s, instant now)
                                 : "this node's permission to run groups (lease) expired before all resources were stopped",
                         duration_readable(span_ms(span_to_ms(span_between(now, bites))), left));
         s->watchdog_hungry = true;
-        s->watchdog_due = instant_add(now, span_ms(100)); /* to feed it again when all is let go */
+        /* Poll, to resume the keepalives when everything is released. */
+        s->watchdog_due = instant_add(now, span_ms(100));
 }
 
-/* A container must not reset its host; there only the watchdog does. */
+/* Returns whether havend runs in the host's PID namespace. A container must not reset its host through SysRq,
+ * so only the watchdog can do that there. */
 static bool own_machine(void)
 {
         char name[64];
@@ -233,7 +243,7 @@ static bool own_machine(void)
         return strcmp(name, HOST_PIDNS) == 0;
 }
 
-/* Now, without a sync: nothing may reach the disks any more. */
+/* Resets the machine immediately. File systems are not synced, because no more writes may reach the disks. */
 static void machine_reset(struct supervisor *s)
 {
         int fd = own_machine() ? open(SYSRQ, O_WRONLY | O_CLOEXEC) : -1;
@@ -266,7 +276,7 @@ void watchdog_turn(struct supervisor *s, instant now)
         }
         if (instant_reached(now, s->reset_at)) {
                 if (may_feed(s, now))
-                        s->reset_at = INSTANT_NEVER; /* what was held is gone after all */
+                        s->reset_at = INSTANT_NEVER; /* The resources were released in time after all. */
                 else
                         machine_reset(s);
         }
