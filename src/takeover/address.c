@@ -1,5 +1,5 @@
-/* address.c - the life of one floating address: absent, asked for, held, proven, given back. How it is taken
- * is in take.c. */
+/* The life cycle of one virtual IP in haven-core: its creation, timer, received packets, lease renewal and
+ * release. take.c adds the address to the kernel. */
 
 #include "takeover/address.h"
 
@@ -31,7 +31,7 @@ void address_set_state(struct address *a, enum address_state state, const char *
 
 void address_emit(struct address *a, enum address_event event, const char *format, ...)
 {
-        char text[ADDRESS_TEXT]; /* of its own: the owner may act, and change the address's, while reading */
+        char text[ADDRESS_TEXT]; /* A separate buffer, because the callback can change a->text. */
         va_list args;
 
         if (a->freed)
@@ -42,7 +42,7 @@ void address_emit(struct address *a, enum address_event event, const char *forma
         a->on_event(a->user, a, event, text);
 }
 
-/* Nothing more is done or heard for it. */
+/* Cancels all deadlines of the address, and stops listening for it. */
 static void become_quiet(struct address *a)
 {
         for (enum due due = 0; due < DUE_COUNT; due++)
@@ -132,7 +132,7 @@ static void on_due(struct address *a, enum due due, instant now)
         }
 }
 
-/* It comes or goes, or would go by itself if it waited. */
+/* Returns true for the tasks that add the address or keep it in the kernel. */
 static bool is_urgent(enum due due)
 {
         return due == DUE_SYNC || due == DUE_TAKE || due == DUE_PROBE || due == DUE_REFRESH;
@@ -153,7 +153,7 @@ static void on_timer(uv_timer_t *timer)
 
         if (instant_reached(now, next_due(a)))
                 share_work(a, has_urgent(a, now));
-        else /* the loop has counted from the beginning of a long turn */
+        else /* The timer fired early, because the loop's cached time was stale. */
                 arm(a);
 }
 
@@ -176,7 +176,8 @@ void address_on_heard(void *user, const struct heard *heard)
         struct address *a = user;
         bool claim = heard->kind == HEARD_CLAIM || heard->kind == HEARD_PROBE;
 
-        /* Another interface of ours on the same network may answer for all our addresses (arp_ignore = 0). */
+        /* Ignore claims from this node. Another of its interfaces on the same network can answer for all of
+         * its addresses (arp_ignore = 0). */
         if (claim && heard->has_mac && interfaces_own_mac(&a->takeover->interfaces, heard->mac))
                 return;
         switch (a->state) {
@@ -186,7 +187,7 @@ void address_on_heard(void *user, const struct heard *heard)
                 break;
         case ADDRESS_HELD:
         case ADDRESS_VERIFIED:
-                /* The kernel answers a probe, and so refuses it; only a claim needs us. */
+                /* The kernel answers probes for the address, so only a claim needs a response. */
                 if (heard->kind == HEARD_CLAIM && !conflict_is_repeated(a, heard))
                         announce_defend(a, heard, instant_now());
                 else if (heard->kind == HEARD_PROOF && a->state == ADDRESS_HELD)
@@ -194,7 +195,7 @@ void address_on_heard(void *user, const struct heard *heard)
                 break;
         case ADDRESS_WAITING:
         case ADDRESS_ABSENT:
-        case ADDRESS_FOREIGN: break; /* what came in before we became deaf */
+        case ADDRESS_FOREIGN: break; /* The packet arrived before listening stopped. */
         }
 }
 
@@ -265,7 +266,7 @@ void address_free(struct address *a)
         assert(!a->freed);
         for (at = &a->takeover->first; *at != a; at = &(*at)->next)
                 assert(*at);
-        *at = a->next; /* a->next stays: somebody may be walking the list right here */
+        *at = a->next; /* Keep a->next, because a loop might be at this element. */
         a->freed = true;
         share_leave(a);
         locals_remove(&a->takeover->floating, locals_find(&a->takeover->floating, &a->ip, NULL));
@@ -313,7 +314,9 @@ void address_announce(struct address *a)
         announce_again(a, now);
 }
 
-/* Whoever may not remove it is told so also where there is nothing to remove. */
+/* Removes the address from the kernel. Returns 0 if it is gone, or a negative errno. Without privileges, the
+ * kernel returns EPERM even for an absent address, so in that case this function checks whether the address
+ * exists. */
 static int remove_it(struct address *a)
 {
         struct netlink *requests = &a->takeover->requests;
@@ -328,12 +331,13 @@ static int remove_it(struct address *a)
         return gone ? 0 : r;
 }
 
-/* All addresses that leave in one go have so much of the loop's time together: some thousand connections. And
- * none has more than a quarter of what is left of the lease, which is to be renewed meanwhile. */
+/* Addresses that are released within TELL_APART share a budget of TELL_MOST for resetting connections, which
+ * is enough for a few thousand. No address may use more than a quarter of the remaining lease, because the
+ * loop must be free to renew the lease in time. */
 #define TELL_MOST  span_ms(20)
 #define TELL_APART span_ms(200)
 
-/* While it is still ours to speak for. */
+/* Resets the TCP connections of the address, provided that this node still has the right to use it. */
 static void tell_clients(struct address *a)
 {
         struct takeover *t = a->takeover;
@@ -357,13 +361,13 @@ int address_release(struct address *a)
 
         tell_clients(a);
         a->probe_early = a->taking = false;
-        a->lease_end = INSTANT_LONG_AGO; /* whatever comes late must neither speak nor restore */
+        a->lease_end = INSTANT_LONG_AGO; /* No late event may announce or restore the address. */
         routes_remove(a);
         if (a->ifindex)
                 r = remove_it(a);
         become_quiet(a);
         if (r < 0) {
-                takeover_gate_guard(a->takeover, &a->ip, a->prefix, false); /* there, and yet not reached */
+                takeover_gate_guard(a->takeover, &a->ip, a->prefix, false); /* Block the address instead. */
                 return r;
         }
         interfaces_note(&a->takeover->interfaces, &local, false);

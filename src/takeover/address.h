@@ -1,9 +1,9 @@
-/* address.h - one floating address from within: what its parts (address.c, announce.c, verify.c, probe.c)
- * share.
+/* The internal state of a virtual IP and of struct takeover, shared by the files of this module (address.c,
+ * announce.c, verify.c, probe.c and others). The public interface is takeover.h.
  *
- * There is one timer; each part keeps the instant at which it wants to be called in `due`, and the timer is
- * set to the earliest. While the address is held and proven, no instant is set and the address costs nothing.
- */
+ * Each address has one timer. Each task stores its next deadline in `due`, and the timer is set to the
+ * earliest of them. Once the address is held and verified, normally no deadline is set, so the address needs
+ * no CPU time. */
 #pragma once
 
 #include "takeover/gate.h"
@@ -18,41 +18,44 @@
 #include <sys/queue.h>
 #include <uv.h>
 
-/* The gateway and the `verify` hosts, filled up with neighbors that the kernel knows. */
+/* The maximum number of neighbors that are asked to verify an address: the gateway and the `verify` hosts,
+ * followed by other neighbors that the kernel knows. */
 #define ASK_MAX 9
 
-#define RESTORE_LIMIT 5 /* restore.c */
+#define RESTORE_LIMIT 5 /* See restore.c. */
 
-/* RFC 5227 2.4 (c): one defence in DEFEND_INTERVAL, so that two who both hold on do not flood the network. */
+/* An address is defended at most once in this interval, so that two hosts that both keep it do not flood the
+ * network (RFC 5227 2.4 (c)). */
 #define DEFEND_INTERVAL_S 10
 
 #define ADDRESS_TEXT 240
 
+/* The tasks that an address can schedule on its timer. */
 enum due {
-        DUE_SYNC,     /* what others did to it is looked at, after what they did to the rest */
-        DUE_TAKE,     /* what a taking waits for is looked at again */
-        DUE_PROBE,    /* the next question before taking, or the verdict */
-        DUE_ANNOUNCE, /* the next announcement and question of the schedule */
-        DUE_PERIODIC, /* the next periodic announcement */
-        DUE_ASK,      /* the first question to the neighbours, right after the first announcement */
-        DUE_ALARM,    /* no proof until now: say so */
-        DUE_RESTORE,  /* others have removed it more than once, and have had their time */
-        DUE_OWN,      /* the machine's own address is to come before it, and did so a moment ago */
-        DUE_ROUTES,   /* its owner is told how setting its routes went */
-        DUE_REFRESH,  /* the kernel's lifetime is half over and the lease goes on */
-        DUE_CUT_OFF,  /* the owner is told the result of the survey */
+        DUE_SYNC,     /* Run an address_sync() that was deferred to let other addresses go first. */
+        DUE_TAKE,     /* Retry adding an address that had to wait. */
+        DUE_PROBE,    /* Send the next duplicate address probe, or evaluate the result. */
+        DUE_ANNOUNCE, /* Send the next scheduled announcement and verification request. */
+        DUE_PERIODIC, /* Send the next periodic announcement. */
+        DUE_ASK,      /* Send the first verification request, right after the first announcement. */
+        DUE_ALARM,    /* Report that the address is still not verified. */
+        DUE_RESTORE,  /* Restore the address after a pause, because it was removed repeatedly. */
+        DUE_OWN,      /* Move the address behind the node's own, after a pause since the last move. */
+        DUE_ROUTES,   /* Report the result of adding the routes. */
+        DUE_REFRESH,  /* Renew the kernel's lifetime of the address, half of which has passed. */
+        DUE_CUT_OFF,  /* Report the result of the survey. */
         DUE_COUNT,
 };
 
-/* conflict.c */
+/* The state of the periodic duplicate address check (conflict.c). */
 struct conflict {
-        bool asked;      /* in the current round of the survey */
-        unsigned rounds; /* in a row in which another host replied */
-        struct mac mac;  /* of that host */
+        bool asked;      /* A request was sent in the current round of the survey. */
+        unsigned rounds; /* The number of consecutive rounds in which another host replied. */
+        struct mac mac;  /* The MAC address of that host. */
         instant seen_at, due;
 };
 
-/* survey.c */
+/* The state of the periodic network checks (survey.c). */
 struct survey {
         struct segment *segments;
         struct neighbor *neighbors;
@@ -63,10 +66,10 @@ struct survey {
 struct address {
         struct takeover *takeover;
         struct address *next;
-        bool freed; /* the memory waits for the timer's closing */
+        bool freed; /* address_free() was called; the memory is freed once the timer is closed. */
         struct ip ip;
         uint8_t prefix;
-        char wanted_device[IFNAMSIZ]; /* "": found by the network that covers the address */
+        char wanted_device[IFNAMSIZ]; /* "" selects the interface whose network covers the address. */
         struct ip verify[ASK_MAX];
         size_t verify_count;
         char label[IFNAMSIZ];
@@ -76,9 +79,9 @@ struct address {
         struct route route[ADDRESS_ROUTES_MAX];
         size_t route_count;
         uint32_t table;
-        bool routed;                      /* some of them may be in the kernel */
-        int route_error;                  /* of the first that could not be set, 0: all are there; */
-        char route_text[ROUTE_TEXT + 40]; /* which it is */
+        bool routed;                      /* Some of the routes might be in the kernel. */
+        int route_error;                  /* The error of the first route that could not be added, or 0. */
+        char route_text[ROUTE_TEXT + 40]; /* The route to which `route_error` applies. */
         address_event_fn *on_event;
         void *user;
 
@@ -88,70 +91,73 @@ struct address {
         char device[IFNAMSIZ];
         struct mac mac;
         bool carrier;
-        char carrier_text[ADDRESS_TEXT]; /* why there is none */
-        struct wire *wire;               /* NULL where nobody can be spoken to: lo, a tunnel */
+        char carrier_text[ADDRESS_TEXT]; /* The reason why there is no carrier. */
+        struct wire *wire;               /* NULL on an interface without neighbors, such as lo or a tunnel. */
 
         uv_timer_t timer;
         instant due[DUE_COUNT];
-        struct share_queue *queue; /* share.c: where it waits with what is due; NULL: nowhere */
+        /* The queue in which the address waits with due work, or NULL (share.c). */
+        struct share_queue *queue;
         TAILQ_ENTRY(address) queued;
 
         instant lease_end;
-        instant half_at;    /* when half of the lifetime that the kernel was told is over, ... */
-        instant kernel_end; /* ... and until when it surely keeps the address */
-        bool has_turn;      /* DUE_REFRESH is set for the writing itself */
-        bool lapsed;        /* address_lapse() */
+        instant half_at;    /* When half of the lifetime that was given to the kernel has passed. */
+        instant kernel_end; /* Until when the kernel is certain to keep the address. */
+        bool has_turn;      /* DUE_REFRESH is set to the time slot for the lifetime update. */
+        bool lapsed;        /* Set by address_lapse(). */
 
-        bool taking;    /* ordered, and not held yet: goes on when what is missing comes */
-        bool take_asks; /* not before the network has been asked */
-        bool foreign; /* the last taking was refused for somebody else has it: the next one asks in any case */
+        bool taking;    /* address_take() was called, but the address is not held yet. */
+        bool take_asks; /* A duplicate address probe must precede adding the address. */
+        bool foreign;   /* The last attempt found another host, so the next one always probes. */
 
         unsigned probes_sent;
-        bool probe_early;    /* asked before it is to be taken: the answer is kept, not told */
-        instant probe_until; /* when a conflicting answer is taken for final */
-        instant probed_at;   /* when an early question was answered; LONG_AGO: none */
-        int probe_error;     /* of the last that could not be sent; 0 once one could */
+        bool probe_early;    /* The probe precedes address_take(), so its result is stored, not reported. */
+        instant probe_until; /* From this time on, a conflicting reply is final. */
+        instant probed_at;   /* When an early probe finished; INSTANT_LONG_AGO if there is no result. */
+        int probe_error;     /* The error of the last request of this probe that could not be sent, or 0. */
 
         instant announce_start;
         unsigned announce_step;
-        bool silent; /* adopted: the neighbours know, so ask only */
-        bool told;   /* that it is proven: the same again is no news */
+        bool silent; /* The address was adopted, so it is verified but not announced. */
+        bool told;   /* The verification has been reported, and is not reported again. */
         struct ip asked[ASK_MAX];
         size_t asked_count;
-        size_t required_count; /* the first entries of `asked`, which must all reply */
+        size_t required_count; /* The number of leading entries of `asked` that must all reply. */
         struct ip replied[ASK_MAX];
         size_t replied_count;
-        instant verified_at; /* when the verification was last confirmed */
+        instant verified_at; /* When the verification was last confirmed. */
 
         struct address_role role;
-        struct segment *segment;  /* as of the last round of the survey; NULL: not surveyed */
-        struct neighbor *gateway; /* likewise; NULL: none */
-        bool awaits_neighbor;     /* a required neighbor has stopped replying */
-        bool cut_off;             /* as last reported to on_cut_off */
+        /* As of the last round of the survey; NULL if the address is not surveyed. */
+        struct segment *segment;
+        struct neighbor *gateway; /* As of the last round of the survey; NULL if there is none. */
+        bool awaits_neighbor;     /* A required neighbor has stopped replying. */
+        bool cut_off;             /* The value last reported to `on_cut_off`. */
         address_cut_off_fn *on_cut_off;
         bool skip_probe;
         struct conflict conflict;
 
-        instant removed_at[RESTORE_LIMIT]; /* a ring; INSTANT_LONG_AGO in unused places */
+        /* A ring buffer of the times at which other software removed the address. */
+        instant removed_at[RESTORE_LIMIT];
         unsigned removals;
-        instant burst_at; /* the last removal that counted */
-        bool promotes;    /* removing the first address of its interface leaves the others */
-        instant moved_at; /* behind the machine's own */
+        instant burst_at; /* The last removal that was counted. */
+        bool promotes;    /* The interface has promote_secondaries enabled (place.c). */
+        instant moved_at; /* When the address was last moved behind the node's own (own.c). */
         instant defended_at;
 };
 
-/* Read by verify.c. */
+/* The cached gateway and neighbors of one interface (verify.c). */
 struct neighbours {
-        unsigned ifindex; /* 0: not read yet */
+        unsigned ifindex; /* 0 if the cache is empty. */
         instant read_at;
-        struct ip gateway; /* no family: none */
+        struct ip gateway; /* The family is 0 if there is no gateway. */
         struct ip known[ASK_MAX];
         size_t count;
 };
 
-/* place.c: what an interface has said a moment ago. */
+/* The cached promote_secondaries setting of one interface (place.c). */
 struct promotion {
-        unsigned ifindex; /* 0: none has */
+        unsigned ifindex; /* 0 if the cache is empty. */
         instant read_at;
         bool promotes;
 };
@@ -162,146 +168,159 @@ struct takeover {
         struct interfaces interfaces;
         struct watch *watch;
         int sender;
-        struct ears *ears; /* of its interfaces */
+        struct ears *ears; /* The list of listening sockets, one for each interface and family. */
         struct address *first;
-        struct locals floating; /* the same, to be found by their numbers */
+        struct locals floating; /* The addresses of the list `first`, indexed by IP address. */
         struct promotion promotion;
-        struct gate *gate;        /* NULL: off, or not possible */
-        struct gate_ahead *ahead; /* NULL: nobody looks */
-        bool gated;               /* it hangs on every interface */
+        struct gate *gate;        /* The lease filter; NULL if it is off or unavailable. */
+        struct gate_ahead *ahead; /* NULL if TCX programs are not monitored. */
+        bool gated;               /* The lease filter is attached to every interface. */
         bool gate_required;
-        struct neighbours neighbours[2]; /* IPv4, IPv6 */
-        instant write_at;                /* lease.c: when the next lifetime may be written */
-        uint8_t part;                    /* lease.c: counts round */
-        instant began;                   /* nothing in `interfaces` was told before */
+        struct neighbours neighbours[2]; /* For IPv4 and IPv6. */
+        instant write_at;                /* The last assigned time slot for a lifetime update (lease.c). */
+        uint8_t part;                    /* A wrapping counter that spreads out lifetime updates (lease.c). */
+        instant began;                   /* The creation time; all data in `interfaces` is more recent. */
         struct share *share;
         struct survey survey;
-        char aged_text[ADDRESS_TEXT + 40]; /* the result of verify_text() */
-        struct local_address *own;         /* own.c: the machine's own addresses, */
+        char aged_text[ADDRESS_TEXT + 40]; /* The buffer for the result of verify_text(). */
+        struct local_address *own;         /* A cache of the node's own addresses (own.c). */
         size_t own_count;
-        uint64_t own_seen;     /* as of this state of the tables; 0: none */
-        instant telling_since; /* clients of addresses that leave */
-        instant lease_end;     /* the node's; an address may have a later one of its own */
+        uint64_t own_seen;     /* `interfaces.own_changes` + 1 when `own` was filled; 0 if invalid. */
+        instant telling_since; /* When the current batch of connection resets began. */
+        instant lease_end;     /* The expiry of the node's lease; an address can have a later one. */
 };
 
-/* address.c: what the parts may do to the whole. */
+/* Defined in address.c. */
 bool address_is_held(const struct address *a);
-/* The only writer of the state; `format` is what people then read in address_text(). */
+/* Sets the state, and the message that address_text() returns. */
 void address_set_state(struct address *a, enum address_state state, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
-/* Tells the owner, who may call anything on any address, even address_free(): the last thing a caller does,
- * or he looks at the state again. */
+/* Reports an event to the owner of the address. The callback may call any function on any address, even
+ * address_free(). The caller must therefore do nothing afterward, or check the state again. */
 void address_emit(struct address *a, enum address_event event, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
 void address_refuse(struct address *a, enum address_state state, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
-/* It is ours no longer: all timers stop, nothing is heard. */
+/* Cleans up an address that is not in the kernel, and sets its state. Cancels all deadlines, stops listening,
+ * and removes the routes. */
 void address_gone(struct address *a, enum address_state state, const char *why);
 void address_on_heard(void *address, const struct heard *heard);
 void address_due(struct address *a, enum due due, instant at);
-/* Does what is due: if some of it is urgent, that alone. */
+/* Runs the tasks that are due. If any of them are urgent, runs only those. */
 void address_work(struct address *a);
-/* It is in the kernel no more. */
+/* Tells the lease filter that the address is no longer in the kernel. */
 void address_leave_gate(const struct address *a);
-/* place.c: the address's interface, its carrier and the address itself, compared with the tables. */
+/* Updates the address from the interface tables: its interface, the carrier, and whether it is still
+ * configured (place.c). */
 void address_sync(struct address *a);
-/* takeover.c: some floating address of this process: `interfaces_ignore_fn`. */
+/* Returns true if `ip` is one of this process's virtual IPs (takeover.c). The signature is that of
+ * interfaces_ignore_fn. */
 bool takeover_floats(void *takeover, const struct ip *ip);
 
-/* take.c: as far as it can now: asks, or puts it into the kernel and announces it; then TAKEN or REFUSED.
- * Does nothing unless it is to be taken. */
+/* Continues an address_take() as far as currently possible (take.c): probes the network, or adds and
+ * announces the address. The result is ADDRESS_EV_TAKEN or ADDRESS_EV_REFUSED. Does nothing unless `taking`
+ * is set. */
 void take_go_on(struct address *a);
-/* Nobody else has it. */
+/* Adds the address without further probing. */
 void take_now(struct address *a, instant now);
-/* Not now, and nobody's fault: looked at again soon. */
+/* Postpones adding the address briefly, without reporting a failure. */
 void take_wait(struct address *a, instant now, const char *why);
 
-/* share.c */
+/* Defined in share.c. */
 int share_new(uv_loop_t *loop, struct share **ret_share);
-/* NULL is fine. */
+/* Accepts NULL. */
 void share_free(struct share *s);
-/* address_work(), now or when it has its turn. */
+/* Calls address_work(), immediately if the time budget allows and otherwise from a queue. */
 void share_work(struct address *a, bool urgent);
 void share_leave(struct address *a);
 
-/* gate_keep.c: hangs it where it does not hang yet. To be called when interfaces have changed. */
+/* Attaches the lease filter to the interfaces that lack it (gate_keep.c). Call it when the interfaces have
+ * changed. */
 void gate_keep(struct takeover *t);
 
-/* lease.c: how long the kernel keeps it. */
+/* Adds the address to the kernel or renews its lifetime there, together with its routes (lease.c). Returns 0
+ * or a negative errno. */
 int lease_write(struct address *a, instant now);
-/* The same for what the core before has left there; of many, it may be done later. */
+/* Works like lease_write(), for an address that an earlier haven-core has left. If there are many, the update
+ * can be deferred. */
 int lease_adopt(struct address *a, instant now);
-/* The gate is gone: all lifetimes are written anew with the next lease. */
+/* Makes the next lease renewal rewrite all lifetimes, because the lease filter no longer protects the
+ * addresses. */
 void lease_shorten(struct takeover *t);
 void lease_refresh(struct address *a, instant now);
 /* The address had no lifetime, and has a lease again. */
 void lease_limit(struct address *a, instant now);
 bool lease_over(const struct address *a, instant now);
 
-/* restore.c: it is held, and not in the kernel. */
+/* Handles a held address that has disappeared from the kernel (restore.c). */
 void restore_removed(struct address *a);
 void restore_due(struct address *a, instant now);
 
-/* routes.c: what goes with an address that is in the kernel for `valid_s` seconds. */
+/* Adds the routes of an address that is in the kernel with a lifetime of `valid_s` seconds (routes.c). */
 void routes_write(struct address *a, uint32_t valid_s);
 void routes_remove(struct address *a);
 void routes_tell(struct address *a);
-/* The gateway of the address's own default route, or NULL. */
+/* Returns the gateway of the address's own default route, or NULL. */
 const struct ip *routes_gateway(const struct address *a);
 
-/* own.c */
-/* Others float than before. */
+/* Defined in own.c. */
+/* Invalidates the cache of the node's own addresses, because the set of virtual IPs has changed. */
 void own_forget(struct takeover *t);
-/* An address of the machine's own brings the route to its network, which this one is to leave alone. */
+/* Returns true if another address already provides the route to the network, so that the virtual IP must not
+ * add one. */
 bool own_brings_route(const struct address *a);
-/* Whether the address is in a network of the node's own addresses on its interface. */
+/* Returns true if the address is in a network of the node's own addresses on its interface. */
 bool own_covers(const struct address *a);
-/* Puts it behind the machine's own where it is not. */
+/* Moves the virtual IP behind the node's own address on the interface, if necessary. */
 void own_first(struct address *a);
 
-/* announce.c */
+/* Defined in announce.c. */
 void announce_begin(struct address *a, instant now, bool silent);
-/* For who has it already. There may be thousands of them: the timer does it. */
+/* Restarts the announcements of a held address. The timer sends even the first one, because there can be
+ * thousands of addresses. */
 void announce_again(struct address *a, instant now);
 void announce_step(struct address *a, instant now);
 void announce_stop(struct address *a);
 /* Schedules the next periodic announcement, if the address has any. */
 void announce_schedule_periodic(struct address *a, instant now);
 void announce_periodic(struct address *a, instant now);
-/* Another station claims the held address. */
+/* Responds to another host's claim to the held address. */
 void announce_defend(struct address *a, const struct heard *heard, instant now);
 
-/* verify.c */
+/* Defined in verify.c. */
 void verify_begin(struct address *a, instant now);
 void verify_ask(struct address *a);
 void verify_alarm(struct address *a);
-/* A neighbor has sent traffic for the address to this node. */
+/* Records that a neighbor has sent traffic for the address to this node. */
 void verify_reply(struct address *a, const struct ip *by, instant now);
 bool verify_has_replied(const struct address *a, const struct ip *neighbor);
-/* The text of a verified address with the age of the result. Valid until the next call for any address. */
+/* Returns the status text of a verified address, with the age of the result. The string is valid until the
+ * next call for any address. */
 const char *verify_text(const struct address *a);
 
-/* survey.c */
-/* The host's entry for the interface of the address, or NULL. */
+/* Defined in survey.c. */
+/* Returns the entry of the host `ip` for the interface of the address, or NULL. */
 const struct neighbor *survey_neighbor(const struct address *a, const struct ip *ip);
 void survey_report_cut_off(struct address *a);
 void survey_free(struct survey *survey);
 
-/* conflict.c */
+/* Defined in conflict.c. */
 void conflict_ask(struct address *a, instant now);
 void conflict_evaluate(struct address *a, instant now);
-/* The probe before a failover has found another host. */
+/* Records a conflict that the probe before a failover has found. */
 void conflict_confirm(struct address *a, struct mac mac, instant now);
-/* Whether the claim is only a known host's reply to the periodic check. */
+/* Returns true if the claim is only a known host's reply to the periodic check. */
 bool conflict_is_repeated(const struct address *a, const struct heard *heard);
-/* Leaves `text` unchanged if there is no conflict. */
+/* Describes a confirmed conflict. Leaves `text` unchanged if there is none. */
 void conflict_describe(const struct address *a, char text[static SURVEY_TEXT]);
 
-/* probe.c */
+/* Defined in probe.c. */
 void probe_begin(struct address *a, instant now);
-/* Before it is to be taken; by the timer, for many are asked for at once. */
+/* Begins a probe ahead of address_take(). The timer sends the first request, because many addresses are
+ * probed at once. */
 void probe_begin_early(struct address *a, instant now);
 void probe_step(struct address *a, instant now);
-/* Whether an early question has an answer that still counts: the state says which. */
+/* Returns true if an early probe has a result that is still fresh. The result is the state, ADDRESS_ABSENT or
+ * ADDRESS_FOREIGN. */
 bool probe_is_answered(const struct address *a, instant now);
 void probe_heard(struct address *a, const struct heard *heard);

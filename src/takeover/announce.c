@@ -1,9 +1,11 @@
-/* announce.c - telling the neighbours, on a schedule that thins out; defending against another's claim. */
+/* Announces a virtual IP to the neighbors at increasing intervals, and defends it against claims from other
+ * hosts. */
 
 #include "takeover/address.h"
 #include "takeover/schedule.h"
 
-/* While the lease is over nothing is said; the release, or the kernel's expiry, is then about to come. */
+/* The retry interval while the lease is expired. Nothing is announced then, because the address is about to
+ * be released or to expire in the kernel. */
 #define MUTE_MS 100
 
 void announce_begin(struct address *a, instant now, bool silent)
@@ -12,11 +14,12 @@ void announce_begin(struct address *a, instant now, bool silent)
         a->announce_step = 0;
         a->silent = silent;
         if (!a->wire || !a->carrier) {
-                announce_stop(a); /* nobody to tell, or none that would hear; carrier begins it again */
+                /* No neighbor can receive it; announcing restarts when the carrier returns. */
+                announce_stop(a);
                 return;
         }
         if (!silent && !lease_over(a, now))
-                wire_announce(a->wire); /* a failure is a lost packet: the schedule repeats it */
+                wire_announce(a->wire); /* Errors are ignored, because the schedule repeats the packet. */
         a->announce_step = 1;
         wire_listen(a->wire, WIRE_ALL);
         address_due(a, DUE_ANNOUNCE, instant_add(now, schedule_offset(1)));
@@ -68,7 +71,7 @@ void announce_step(struct address *a, instant now)
                 wire_listen(a->wire, WIRE_CLAIMS);
                 return;
         }
-        /* After a stall, the steps it swallowed are not made up for one after the other. */
+        /* After a stall, keep a minimum gap instead of sending the missed steps in a burst. */
         instant next = instant_add(a->announce_start, schedule_offset(a->announce_step));
         address_due(a, DUE_ANNOUNCE, instant_max(next, instant_add(now, schedule_offset(1))));
 }

@@ -1,3 +1,4 @@
+/* Builds and parses the ARP packets with which haven-core probes, announces and verifies IPv4 addresses. */
 #include "takeover/arp.h"
 
 #include "base/bytes.h"

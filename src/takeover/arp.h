@@ -1,5 +1,5 @@
-/* arp.h - ARP for IPv4 over Ethernet (RFC 826), the part after the Ethernet header. Pure: bytes in and out.
- */
+/* Encodes and decodes ARP packets for IPv4 over Ethernet (RFC 826), without the Ethernet header. These
+ * functions have no side effects. */
 #pragma once
 
 #include "base/ip.h"
@@ -21,13 +21,15 @@ struct arp {
 };
 
 void arp_encode(const struct arp *arp, uint8_t packet[static ARP_SIZE]);
-/* 0, or -EBADMSG: too short, not IPv4 over Ethernet, neither request nor reply. What follows is padding. */
+/* Decodes a packet, ignoring any padding after it. Returns 0, or -EBADMSG if the packet is too short, is not
+ * for IPv4 over Ethernet, or is neither a request nor a reply. */
 int arp_decode(const void *packet, size_t size, struct arp *ret_arp);
 
-/* RFC 5227 3: both forms are sent, because some stations update their cache from one only. A request carries
- * no target MAC; the reply, as every reply, names it: our own. */
+/* Builds a gratuitous ARP request or reply (RFC 5227 3). haven sends both forms, because some hosts update
+ * their cache from only one of them. The request has no target MAC address, and the reply uses `own`. */
 struct arp arp_announcement(enum arp_operation form, const struct ip *ip, struct mac own);
-/* RFC 5227 2.1.1: asks who has `ip`, with no sender address, so that no cache is touched. */
+/* Builds a probe for `ip` (RFC 5227 2.1.1). It has no sender IP address, so it changes no ARP cache. */
 struct arp arp_probe(const struct ip *ip, struct mac own);
-/* Asks `neighbour` in the name of `ip`. RFC 826 makes it note our MAC for `ip` before it answers. */
+/* Builds a request for `neighbour` with `ip` as the sender. RFC 826 requires the neighbor to record `own` as
+ * the MAC address of `ip` before it replies. */
 struct arp arp_question(const struct ip *neighbour, const struct ip *ip, struct mac own);

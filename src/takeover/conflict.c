@@ -1,14 +1,16 @@
-/* conflict.c - finds a host that replies for a virtual IP before a failover depends on its silence.
+/* Periodically checks whether another host replies for a virtual IP, so that the conflict is known before it
+ * blocks a failover.
  *
- * The active node must get no reply for its address. A standby node must get replies only from the MAC addresses that also reply
- * for the active node's own address. While the group is stopped, no node may get a reply. */
+ * The active node must get no reply for its address. A standby node must get replies only from the MAC
+ * addresses that also reply for the active node's own address. While the group is stopped, no node may get a
+ * reply. */
 #include "takeover/address.h"
 
 #include "base/text.h"
 
 #define CHECK_INTERVAL_S  20
-#define CHECKS_PER_SECOND 24 /* with many addresses, the interval grows */
-#define ROUNDS_TO_CONFIRM 3  /* a node's view of the active node can lag during a move */
+#define CHECKS_PER_SECOND 24 /* With many addresses, the interval grows to keep this rate. */
+#define ROUNDS_TO_CONFIRM 3  /* A node's view of the active node can lag during a move. */
 #define RESULT_MAX_AGE    span_s(50)
 
 void address_skip_probe(struct address *a, bool skip)
@@ -36,7 +38,8 @@ void conflict_ask(struct address *a, instant now)
         if (a->skip_probe || !a->segment || !a->carrier || holder == HOLDER_UNKNOWN ||
             address_is_held(a) != (holder == HOLDER_SELF) || !instant_reached(now, c->due))
                 return;
-        /* An anonymous request from a standby node would delay a node that is about to add the address. */
+        /* A standby node must not send a request without a source address. It would look like a competing
+         * probe, and delay a node that is about to add the address. */
         c->asked = (holder != HOLDER_PEER || segment_add(a->segment, &a->role.peer, false)) &&
                    segment_add(a->segment, &a->ip, holder == HOLDER_SELF);
 }

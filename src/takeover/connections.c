@@ -1,8 +1,9 @@
-/* connections.c - whoever waits for an answer from an address that leaves is told at once.
+/* Resets the TCP connections of a virtual IP before haven-core removes it, so that waiting clients notice
+ * immediately.
  *
- * Without its address a machine cannot speak for a connection any more, not even to end it: a client that has
- * asked, and only waits, would do so until its own patience ends. What `ss -K` does: sock_diag(7),
- * SOCK_DESTROY. */
+ * Once the address is gone, this node cannot send anything for its connections, not even a reset. A client
+ * that is waiting for a response would wait until its own timeout. The mechanism is that of `ss -K`:
+ * SOCK_DESTROY in sock_diag(7). */
 
 #include "takeover/connections.h"
 
@@ -16,12 +17,13 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#define REPLY_SIZE 16384 /* some hundred connections: the clock is looked at after each */
+#define REPLY_SIZE 16384 /* Some hundred connections; the deadline is checked after each batch. */
 #define STATES                                                                                               \
         (1u << TCP_ESTABLISHED | 1u << TCP_SYN_SENT | 1u << TCP_FIN_WAIT1 | 1u << TCP_FIN_WAIT2 |            \
          1u << TCP_CLOSE_WAIT | 1u << TCP_LAST_ACK | 1u << TCP_CLOSING)
 
-/* An order is smaller than the message about the connection that it closes. */
+/* close_those() builds the requests in a buffer of the same size as the reply, so a request must not be
+ * larger than the message about its connection. */
 static_assert(sizeof(struct inet_diag_req_v2) <= sizeof(struct inet_diag_msg), "orders fit where answers do");
 
 struct search {
@@ -51,8 +53,8 @@ static struct inet_diag_req_v2 *put_request(struct nlmsghdr *message, uint16_t t
         return r;
 }
 
-/* "src host ADDRESS", as a program for the kernel's filter: what does not match jumps past its end. The
- * address stands behind the condition. */
+/* Adds the filter "src host ADDRESS" as inet_diag bytecode. A socket that does not match jumps past the end
+ * of the program. The address follows the condition. */
 static void put_filter(struct nlmsghdr *message, const struct ip *local)
 {
         const size_t at = sizeof(struct inet_diag_bc_op) + sizeof(struct inet_diag_hostcond);
@@ -81,7 +83,8 @@ static int ask(struct mnl_socket *list, uint8_t family, const struct ip *local)
         return mnl_socket_sendto(list, message, message->nlmsg_len) == -1 ? -errno : 0;
 }
 
-/* One answer becomes one send, which returns when all resets are on their way. */
+/* Closes the connections that one reply lists. All requests go into one send, which returns when the kernel
+ * has sent all resets. */
 static void close_those(struct search *s, const char *reply, int left)
 {
         _Alignas(struct nlmsghdr) char orders[REPLY_SIZE];
@@ -121,7 +124,7 @@ static void search(struct search *s, uint8_t family, const struct ip *local, ins
                         close_those(s, reply, (int)size);
         }
         if (s->list)
-                mnl_socket_close(s->list); /* with what it still had to say */
+                mnl_socket_close(s->list); /* This discards the rest of the dump. */
 }
 
 int connections_close(const struct ip *local, instant until)
@@ -131,13 +134,13 @@ int connections_close(const struct ip *local, instant until)
         if (!s.orders)
                 return -errno;
         search(&s, (uint8_t)local->family, local, until);
-        if (s.error == 0 && local->family == AF_INET) /* one socket for both families is IPv6's */
+        if (s.error == 0 && local->family == AF_INET) /* Dual-stack sockets are listed under IPv6. */
                 search(&s, AF_INET6, local, until);
         mnl_socket_close(s.orders);
         return s.error ? s.error : s.closed;
 }
 
-/* By an order for a connection that there cannot be. */
+/* The test asks the kernel to close a connection that cannot exist. */
 int connections_probe(void)
 {
         _Alignas(struct nlmsghdr) char buffer[REPLY_SIZE];

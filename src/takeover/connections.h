@@ -1,13 +1,14 @@
-/* connections.h - TCP connections of an address that is about to leave. */
+/* Resets the TCP connections of a virtual IP that is about to be removed. */
 #pragma once
 
 #include "base/instant.h"
 #include "base/ip.h"
 
-/* Whether this kernel can close connections of others (CONFIG_INET_DIAG_DESTROY); 0, or a negative errno. Has
- * it load its module now, rather than when there is no time. */
+/* Tests whether the kernel can close the connections of other processes (CONFIG_INET_DIAG_DESTROY). Returns 0
+ * if it can, or a negative errno. The test also makes the kernel load its module now instead of during a
+ * switchover. */
 int connections_probe(void);
-/* Closes those whose end here is `local`, as many as it can before `until`: the other end is told by a reset,
- * and the program here finds its connection aborted. Sockets that listen stay. Their number, or a negative
- * errno. */
+/* Closes as many connections with the local address `local` as possible before `until`. The peer gets a TCP
+ * reset, and the local program finds its connection aborted. Listening sockets are not affected. Returns the
+ * number of closed connections, or a negative errno. */
 int connections_close(const struct ip *local, instant until);

@@ -1,3 +1,5 @@
+/* Manages the shared ARP and neighbor discovery sockets of haven-core, and keeps their kernel filters matched
+ * to the subscribed addresses. */
 #include "takeover/ears.h"
 
 #include "base/poll.h"
@@ -8,13 +10,16 @@
 #include <string.h>
 #include <unistd.h>
 
-/* So many packets are looked at in one turn; a storm waits for the next, behind everybody else. */
+/* The packet limit for one loop iteration, so that a packet storm cannot starve other work. */
 #define PACKETS_PER_TURN 256
-/* Whoever wants all has what the buffer holds, which is the answers for thousands of addresses. */
+/* The packet limit for ears_hear(). It covers the socket buffer, which holds the replies for thousands of
+ * addresses. */
 #define PACKETS_MOST 8192
-/* Addresses that end in the same three bytes have one group, which a socket joins once. */
+/* Addresses that end in the same three bytes share a multicast group, and a socket can join a group only
+ * once. Several sockets are therefore needed. */
 #define ASKERS_SOCKETS 4
-/* For each address that it adds, Linux compares all groups with all that were left in the last seconds. */
+/* The limit on group memberships for early probes. Many memberships slow down adding addresses, because Linux
+ * then compares all groups with all those that were left in the last seconds. */
 #define ASKERS_EARLY 32
 #define BUCKET_BITS  8
 #define BUCKETS      (1U << BUCKET_BITS)
@@ -25,23 +30,24 @@ struct ears {
         int fd;
         unsigned ifindex;
         sa_family_t family;
-        int askers[ASKERS_SOCKETS]; /* they are in groups, and hear nothing */
+        int askers[ASKERS_SOCKETS]; /* These sockets only hold group memberships, and receive nothing. */
         size_t askers_count, joined;
-        struct ear *bucket[BUCKETS]; /* by address: a packet concerns two of a thousand at most */
-        struct ear *cursor;          /* the next to be told */
+        struct ear *bucket[BUCKETS]; /* Hashed by address, because a packet concerns at most two addresses. */
+        struct ear *cursor;          /* The next subscription to be notified. */
         bool telling;
         size_t count;
-        size_t attentive, asking; /* of them: not deaf, and with WIRE_ALL */
-        uint32_t lowest, highest; /* of the addresses that there have been */
+        size_t attentive, asking; /* How many subscriptions are not WIRE_DEAF, and how many are WIRE_ALL. */
+        uint32_t lowest, highest; /* The range of filter_number() over all addresses ever subscribed. */
 };
 
-/* Fibonacci hashing (Knuth 6.4): neighbouring addresses lie far apart. */
+/* Uses Fibonacci hashing (Knuth 6.4), which spreads consecutive addresses well. */
 static struct ear **bucket_of(struct ears *ears, const struct ip *ip)
 {
         return &ears->bucket[filter_number(ip) * 2654435769U >> (32 - BUCKET_BITS)];
 }
 
-/* A filter too narrow costs a proof, one too wide some wake-ups: neither is worth failing for. */
+/* Updates the socket filter. Errors are ignored: a filter that is too narrow only loses a verification, and
+ * one that is too wide only causes extra wakeups. */
 static void tune(const struct ears *ears)
 {
         struct filter_set claimed = {.lowest = ears->lowest, .highest = ears->highest}, asking = claimed;
@@ -109,7 +115,7 @@ void ears_hear(struct ears *ears)
 static void on_readable(uv_poll_t *poll, int status, int events)
 {
         hear(poll->data, PACKETS_PER_TURN);
-        poll_go_on(poll, status, UV_READABLE, on_readable); /* the interface was down: the watch says so */
+        poll_go_on(poll, status, UV_READABLE, on_readable); /* watch.c reports a downed interface. */
 }
 
 static void on_closed(uv_handle_t *handle)
@@ -197,7 +203,8 @@ static bool be_among_askers(const struct ear *e, int fd, int option)
         return setsockopt(fd, IPPROTO_IPV6, option, &request, sizeof(request)) == 0;
 }
 
-/* Without it the answer still comes, to all nodes; only a second asker goes unheard. */
+/* Errors are ignored. The owner's reply goes to all nodes and still arrives; only a competing probe would be
+ * missed. */
 void ears_join_askers(struct ear *e, bool early)
 {
         struct ears *ears = e->ears;

@@ -1,8 +1,9 @@
-/* ears.h - what is said by ARP or neighbour discovery on an interface, heard by one socket for all floating addresses of
- * that family there.
+/* Receives the ARP or neighbor discovery packets of an interface, and dispatches them to the virtual IPs. A
+ * `struct ears` is the socket for one interface and address family, and a `struct ear` is the subscription of
+ * one address.
  *
- * One for all: the kernel shows each packet to each socket, takes some hundredths of a second to close a packet socket, and
- * gives a process a thousand descriptors. */
+ * The addresses share a socket for three reasons. The kernel runs every packet past every socket, closing a
+ * packet socket takes some tens of milliseconds, and a process has only about a thousand descriptors. */
 #pragma once
 
 #include "takeover/said.h"
@@ -10,26 +11,28 @@
 
 struct ears;
 
-/* The ear may leave, and its memory go. */
+/* Receives a packet. The callback may call ears_leave() and free its `struct ear`. */
 typedef void ear_fn(void *user, const struct said *said);
 
 struct ear {
         struct ip ip;
         ear_fn *on_said;
         void *user;
-        /* theirs */
+        /* The remaining fields are private to ears.c. */
         struct ears *ears;
         struct ear *next;
         enum wire_attention attention;
-        int askers; /* the socket by which it is in their group; -1: it is not */
+        int askers; /* The socket that has joined the solicited-node group for `ip`, or -1. */
 };
 
-/* Deaf at first. `all`: the list of the process's, where those of this interface are, or are put. 0 or a negative errno. */
+/* Subscribes `e`, initially with WIRE_DEAF. `all` is the process's list of sockets; a socket for this
+ * interface and family is added if necessary. Returns 0 or a negative errno. */
 int ears_join(uv_loop_t *loop, struct ears **all, unsigned ifindex, struct ear *e);
 void ears_leave(struct ear *e);
 void ears_listen(struct ear *e, enum wire_attention attention);
-/* IPv6: as long as it has WIRE_ALL, it also hears a second one who asks for its address (RFC 4862 5.4.2). Of those
- * that ask `early`, some do: one address of a group is enough for one of two nodes to give way. */
+/* For IPv6, joins the solicited-node multicast group of the address until its attention changes. The node
+ * then receives the probes of another host for the same address (RFC 4862 5.4.2). Only a limited number of
+ * `early` probes join, because one address of a group is enough for one of two nodes to yield. */
 void ears_join_askers(struct ear *e, bool early);
-/* What has arrived already. */
+/* Processes the packets that have already arrived. */
 void ears_hear(struct ears *ears);

@@ -1,3 +1,4 @@
+/* Generates the classic BPF programs for the sockets that receive ARP and neighbor discovery packets. */
 #include "takeover/filter.h"
 
 #include "base/text.h"
@@ -7,12 +8,13 @@
 #include <errno.h>
 #include <linux/filter.h>
 
-/* Where the last four bytes of addresses are in an ARP packet and in an ICMPv6 neighbour message. */
+/* The offsets of the fields in an ARP packet and in an ICMPv6 neighbor message. For addresses, the offset is
+ * that of the last four bytes. */
 #define ARP_SENDER_IP 14
 #define ARP_TARGET_IP 24
 #define NDP_TYPE      0
 #define NDP_TARGET    20
-/* In the IPv6 header, which a raw socket does not deliver but its filter can see. */
+/* This field is in the IPv6 header, which a raw socket does not deliver but its filter can read. */
 #define IPV6_DESTINATION ((uint32_t)(SKF_NET_OFF + 36))
 
 #define ACCEPT UINT32_MAX
@@ -30,7 +32,7 @@ uint32_t filter_number(const struct ip *ip)
         return (uint32_t)b[0] << 24 | (uint32_t)b[1] << 16 | (uint32_t)b[2] << 8 | b[3];
 }
 
-/* `yes` and `no`: how many instructions a jump passes over. */
+/* Appends an instruction. For a jump, `yes` and `no` are the numbers of instructions to skip. */
 static void put(struct program *p, uint16_t code, uint32_t k, uint8_t yes, uint8_t no)
 {
         assert(p->count < COUNT(p->code));

@@ -1,22 +1,24 @@
-/* filter.h - which packets about floating addresses the kernel hands to us (classic BPF, socket(7)). */
+/* Socket filters (classic BPF, see socket(7)) that let only the ARP and neighbor discovery packets about
+ * virtual IPs reach haven-core. */
 #pragma once
 
 #include "base/ip.h"
 
-/* Addresses that are told apart one by one. */
+/* The maximum number of addresses that a filter matches individually. */
 #define FILTER_MOST 32
 
-/* Addresses, by their last four bytes: what passes by mistake costs a wake-up. */
+/* A set of addresses, identified by their last four bytes. A false match costs only a wakeup. */
 struct filter_set {
-        size_t count; /* above FILTER_MOST: all from `lowest` to `highest` */
+        size_t count; /* Above FILTER_MOST, the set is the range from `lowest` to `highest`. */
         uint32_t one[FILTER_MOST];
         uint32_t lowest, highest;
 };
 
-/* Those four bytes, as a number in the host's order. */
+/* Returns the last four bytes of the address as a number in host byte order. */
 uint32_t filter_number(const struct ip *ip);
 
-/* Passes what claims an address of `claimed`, and all else that is asked about one of `asking`, or said to it; `claimed` has
- * those, too. `fd` delivers ARP (AF_INET) or ICMPv6 from its first byte. Replaces the filter before. 0 or a negative errno. */
+/* Replaces the filter of `fd`. The new filter passes claims to an address in `claimed`, and all packets that
+ * ask for or are sent to an address in `asking`. `claimed` must include `asking`. The packets on `fd` must
+ * begin with the ARP header (AF_INET) or the ICMPv6 header. Returns 0 or a negative errno. */
 int filter_attach(int fd, sa_family_t family, const struct filter_set *claimed,
                   const struct filter_set *asking);

@@ -1,19 +1,21 @@
-/* gate.bpf.c - the part of the lease gate that runs in the kernel, at ingress and egress of every interface.
+/* The kernel part of the eBPF lease filter, which runs at the ingress and egress of every interface.
  *
- * What has to do with an address that this node holds passes until the lease's end; then nothing reaches the
- * address and nothing says that it is here, whatever has become of haven's processes. At ingress that is what
- * is sent to the address or asks for it, at egress what comes from it or answers for it. The other direction
- * stays open: a node that holds the address no longer is a client of it like any other.
+ * The traffic of an address that this node holds passes until the lease expires. After that, the address can
+ * be neither reached nor advertised, whatever the state of haven's processes. At ingress, the filter drops
+ * packets that are sent to the address or ask for it. At egress, it drops packets that come from the address
+ * or advertise it. The opposite direction stays open, so that a node that has lost the address can connect to
+ * it like any other client.
  *
- * When the address has left this host in good order, packets may still wait in its name, for a neighbour's
- * MAC for instance: these are dropped for some seconds more.
+ * After an address has been removed normally, packets from it can still be queued, for example while the
+ * kernel resolves a neighbor's MAC address. The filter drops such packets for a few more seconds.
  *
- * One file for every interface: headers are found from where the kernel found the network header, so that a
- * packet looks the same on an Ethernet, on a tunnel without a link header and under VLAN tags. A VLAN, bridge
- * or bond is an interface of its own with its own two gates; tags in the packet are still stepped over, for
- * what is sent below them. Every fragment of a packet carries the addresses, so fragments need no care.
+ * The same code serves every type of interface. All offsets are relative to the network header that the
+ * kernel has found, so a packet looks the same on Ethernet, on a tunnel without a link header, and under VLAN
+ * tags. A VLAN, bridge or bond is a separate interface with its own filters. Tags inside the packet are still
+ * skipped, for packets that are sent on the underlying interface. Fragments need no special handling, because
+ * each one carries the addresses.
  *
- * ARP: RFC 826. Neighbour discovery: RFC 4861. */
+ * See RFC 826 for ARP, and RFC 4861 for neighbor discovery. */
 #include "gate_map.h"
 
 #include <linux/bpf.h>
@@ -28,14 +30,17 @@
 #include <bpf/bpf_helpers.h>
 
 #define VLAN_TAGS_MAX 2
-/* RFC 8200 4.1 names six kinds, each once but one; Linux itself sets no limit below eight. */
+/* RFC 8200 4.1 names six types of extension header, and all but one may occur only once. Linux itself sets no
+ * limit below eight. */
 #define EXTENSIONS_MAX 6
-#define HEADERS_MAX    256 /* link header, tags, IPv6, extensions and the neighbour discovery we look at */
+/* Enough for the link header, tags, IPv6 with extensions, and neighbor discovery. */
+#define HEADERS_MAX 256
 
 #define ND_SOLICITATION  135
 #define ND_ADVERTISEMENT 136
 
-/* The fixed part; addresses follow: sender's hardware and protocol, target's hardware and protocol. */
+/* The fixed part of an ARP packet. It is followed by the sender's hardware and protocol addresses, and then
+ * the target's. */
 struct arp_head {
         __be16 hardware, protocol;
         __u8 hardware_size, protocol_size;
@@ -53,11 +58,13 @@ struct {
 
 enum way { IN, OUT };
 
-/* What has to do with the address: packets to it or from it, or who asks and answers whose it is. */
+/* How a packet concerns the address: as its source or destination (TRAFFIC), or as the subject of ARP or
+ * neighbor discovery (DISCOVERY). */
 enum matter { TRAFFIC, DISCOVERY };
 
-/* Some drivers leave all but the link header outside the packet's linear part, where relative reads do not
- * reach. What is too short even so is nothing that the kernel would take. */
+/* Reads `size` bytes at `offset` from the network header. Some drivers put only the link header in the
+ * packet's linear part, and relative reads cannot reach beyond that, so the headers are pulled in if
+ * necessary. If the packet is still too short, the kernel would reject it anyway. */
 static __noinline bool read_at(struct __sk_buff *skb, __u32 offset, void *to, __u32 size)
 {
         __u32 most = skb->len < HEADERS_MAX ? skb->len : HEADERS_MAX;
@@ -82,13 +89,13 @@ static __always_inline bool is_shut(struct __sk_buff *skb, const struct gate_key
                         return false;
                 /* fall through */
         case GATE_LEFT:
-                /* what came in by another interface is only passing through, to or from the new owner */
+                /* A packet with an ingress interface is only being forwarded, to or from the new owner. */
                 return way == OUT && skb->ingress_ifindex == 0 && bpf_ktime_get_boot_ns() < e->until_ns;
         default: return true;
         }
 }
 
-/* At `offset` stands an IPv4 address. */
+/* Checks the IPv4 address at `offset`. */
 static __always_inline bool is_shut_v4(struct __sk_buff *skb, __u32 offset, enum way way, enum matter matter)
 {
         struct gate_key key = {.bytes = {[10] = 0xff, [11] = 0xff}};
@@ -110,7 +117,8 @@ static __always_inline bool ipv4_is_shut(struct __sk_buff *skb, __u32 at, enum w
                           way, TRAFFIC);
 }
 
-/* The kernel takes only what has its interface's length of hardware addresses, whatever that is. */
+/* The offsets can rely on the packet's hardware address length, because the kernel accepts only packets whose
+ * length matches that of the interface. */
 static __always_inline bool arp_is_shut(struct __sk_buff *skb, __u32 at, enum way way)
 {
         struct arp_head arp;
@@ -123,8 +131,9 @@ static __always_inline bool arp_is_shut(struct __sk_buff *skb, __u32 at, enum wa
         return is_shut_v4(skb, way == IN ? target : sender, way, DISCOVERY);
 }
 
-/* From the IPv6 header on to ICMPv6. False if there is none. The kernel drops neighbour discovery in
- * fragments (RFC 6980), and what is encrypted it sees again when it is not. */
+/* Finds the ICMPv6 header behind the IPv6 header at `at`. Returns false if there is none. Fragments and
+ * encrypted packets can be ignored: the kernel drops fragmented neighbor discovery (RFC 6980), and a
+ * decrypted packet passes through the filter again. */
 static __always_inline bool icmpv6_find(struct __sk_buff *skb, __u32 at, __u32 *ret_at)
 {
         __u8 next, head[2];
@@ -158,7 +167,7 @@ static __always_inline bool ipv6_is_shut(struct __sk_buff *skb, __u32 at, enum w
                 return true;
         if (!icmpv6_find(skb, at, &icmp) || !read_at(skb, icmp, &type, sizeof(type)))
                 return false;
-        /* asked for it, or answering for it */
+        /* Check incoming solicitations and outgoing advertisements. */
         return type == (way == IN ? ND_SOLICITATION : ND_ADVERTISEMENT) &&
                is_shut_v6(skb, icmp + 8, way, DISCOVERY);
 }
@@ -183,7 +192,7 @@ static __always_inline int judge(struct __sk_buff *skb, enum way way)
                 shut = ipv6_is_shut(skb, at, way);
         else if (protocol == bpf_htons(ETH_P_ARP))
                 shut = arp_is_shut(skb, at, way);
-        /* not "ok": filters of others, after ours, have their say */
+        /* Unlike TC_ACT_OK, TC_ACT_UNSPEC lets the filters of other software run after this one. */
         return shut ? TC_ACT_SHOT : TC_ACT_UNSPEC;
 }
 

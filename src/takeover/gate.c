@@ -1,3 +1,5 @@
+/* Loads and self-tests the eBPF lease filter with libbpf, and updates its deadline and address map. This code
+ * runs in haven-core. */
 #include "takeover/gate.h"
 
 #include "base/log.h"
@@ -17,23 +19,24 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-/* A machine that loses the processor between reading the clock and the packet gets another try. */
+/* The self-test is repeated, because the process can be preempted between reading the clock and running the
+ * test packet. */
 #define TRIAL_TRIES 5
 #define TRIAL_MS    50
 
 #define PROGRAM_MAPS_MAX 8
 #define OBJECT_NAME      "gate_bpf"
 
-/* gate.bpf.c, compiled. */
+/* The compiled form of gate.bpf.c. */
 static _Alignas(8) const unsigned char object_file[] = {
 #include "gate.bpf.inc"
 };
 
 struct gate {
         struct bpf_object *bpf;
-        int program[GATE_WAYS];     /* descriptors, owned by `bpf` */
-        int guarded;                /* descriptor of the map gate_guarded, owned by `bpf` */
-        struct gate_shared *shared; /* the programs' only global variable, mapped */
+        int program[GATE_WAYS];     /* The descriptors of the programs, owned by `bpf`. */
+        int guarded;                /* The descriptor of the map gate_guarded, owned by `bpf`. */
+        struct gate_shared *shared; /* A mapping of the programs' only global variable. */
         uint32_t instance;
 };
 
@@ -91,7 +94,7 @@ static bool has_left(const struct gate_entry *e)
         return e->mode == GATE_LEFT || e->mode == GATE_SERVED;
 }
 
-/* Only addresses that are here no longer can have filled it. */
+/* Frees space in a full map by deleting the addresses that have left. Only those can have filled it. */
 static int make_room(int map)
 {
         struct gate_key keys[GATE_ADDRESSES_MAX], *before = NULL;
@@ -130,7 +133,8 @@ void gate_leave(struct gate *g, const struct ip *ip, bool served)
                 .mode = served ? GATE_SERVED : GATE_LEFT,
                 .until_ns = nanoseconds(instant_add(instant_now(), span_s(GATE_LEFT_S)))};
 
-        set_entry(g, ip, &entry); /* without room: nothing but what is late anyway gets out */
+        /* If this fails for lack of space, only leftover queued packets can get out. */
+        set_entry(g, ip, &entry);
 }
 
 void gate_serve(struct gate *g, const struct ip *ip)
@@ -160,7 +164,7 @@ int gate_try(struct gate *g, enum gate_way way, const void *frame, size_t size, 
         return r;
 }
 
-/* Whether a packet to `ip` is dropped at ingress. */
+/* Tests whether a packet to `ip` is dropped at ingress. */
 static int trial_packet(struct gate *g, const struct ip *ip, bool *ret_dropped)
 {
         struct {
@@ -173,7 +177,8 @@ static int trial_packet(struct gate *g, const struct ip *ip, bool *ret_dropped)
         return gate_try(g, GATE_IN, &frame, sizeof(frame), ret_dropped);
 }
 
-/* 1 when the gate opens and shuts by the clock that we read, 0 when it does not. */
+/* Returns 1 if the filter passes a packet before the deadline and drops one after it, by this process's
+ * clock. Otherwise returns 0 or a negative errno. */
 static int trial(struct gate *g, const struct ip *ip)
 {
         bool early, late;
@@ -191,7 +196,7 @@ static int trial(struct gate *g, const struct ip *ip)
 
 static int prove(struct gate *g)
 {
-        const struct ip ip = {.family = AF_INET, .bytes = {192, 0, 2, 1}}; /* RFC 5737: for examples */
+        const struct ip ip = {.family = AF_INET, .bytes = {192, 0, 2, 1}}; /* Reserved by RFC 5737. */
         int r = gate_guard(g, &ip, 32, true);
 
         for (int i = 0; r == 0 && i < TRIAL_TRIES; i++)
@@ -306,9 +311,9 @@ const char *gate_hang_error(int error)
         }
 }
 
-/* --- what an earlier process has left hanging --- */
+/* --- The filter of an earlier process --- */
 
-/* The map of that program whose keys are guarded addresses; a negative errno. */
+/* Returns a descriptor of the program's address map, or a negative errno. */
 static int guarded_of(uint32_t program_id)
 {
         uint32_t ids[PROGRAM_MAPS_MAX] = {0};

@@ -1,12 +1,14 @@
-/* gate.h - the lease gate: the kernel itself drops what concerns a held address once the lease is over.
+/* The eBPF lease filter ("gate"), with which the kernel itself drops the traffic of a virtual IP once the
+ * node's lease has expired. See docs/lease-gate.md.
  *
- * Two small programs (gate.bpf.c) hang at ingress and egress of every interface and ask two things of a
- * packet: does it concern an address that is guarded here, and is the lease over? The deadline is one word of
- * shared memory: renewing the lease is a store, no system call. It is absolute time of the kernel's own clock
- * (CLOCK_BOOTTIME), so it needs no process to come true: it does with all of haven frozen.
+ * Two small programs (gate.bpf.c) are attached at the ingress and egress of every interface. They drop a
+ * packet if it concerns a registered address and the lease has expired. The deadline is one word of shared
+ * memory, so renewing the lease needs no system call. It is an absolute time on the kernel's CLOCK_BOOTTIME,
+ * so it takes effect even if all of haven's processes are frozen.
  *
- * What hangs stays when its process is gone. gate_new() makes programs and maps of its own; hanging them puts
- * them in the place of an earlier process's at once: fill first, then hang. Nothing here decides. */
+ * Attached programs stay in the kernel after their process has exited. gate_new() loads new programs and
+ * maps, and attaching them atomically replaces those of an earlier process. The caller must therefore
+ * register the addresses before it attaches the filter. This module makes no decisions. */
 #pragma once
 
 #include "base/instant.h"
@@ -21,41 +23,47 @@ struct gate;
 
 #define GATE_REASON 200
 
-/* Loads it, shut, and tries it on packets of its own: a gate that has not shown that it shuts is none.
- * `instance` tells this havend's from others'. 0, or a negative errno with a reason for people. */
+/* Loads the filter with an expired lease, and verifies with test packets that it blocks traffic after the
+ * deadline. `instance` distinguishes this havend from others. Returns 0, or a negative errno with a message
+ * in `reason`. */
 int gate_new(uint32_t instance, struct gate **ret_gate, char reason[static GATE_REASON]);
-/* What hangs in the kernel stays there. NULL is fine. */
+/* Frees `g`, which may be NULL. Attached programs stay in the kernel. */
 void gate_free(struct gate *g);
 
 uint32_t gate_instance(const struct gate *g);
 
-/* Until when everything admitted passes. */
+/* Sets the time until which the traffic of leased addresses passes. */
 void gate_lease(struct gate *g, instant end);
-/* Guards the address: it passes while the lease lasts; with `leased` false it passes nothing. */
+/* Registers an address. With `leased`, its traffic passes until the lease expires; otherwise it is blocked
+ * immediately. Returns 0 or a negative errno. */
 int gate_guard(struct gate *g, const struct ip *ip, uint8_t prefix, bool leased);
-/* The address is out of this kernel. What the host still sends in its name is dropped for GATE_LEFT_S;
- * nothing else of it is the gate's concern any more. `served`: it is out of its interface, but goes on being
- * a real server's (director/loopback.h); of what the host sends, only what answers for it is dropped. */
+/* gate_leave() records that the address has been removed from the kernel. For GATE_LEFT_S more seconds, the
+ * filter drops packets that this host still sends from the address; all other traffic passes. `served` means
+ * that the address stays configured for a real server (director/loopback.h). In that case only the host's ARP
+ * and neighbor discovery packets that advertise the address are dropped. */
 #define GATE_LEFT_S 5
 void gate_leave(struct gate *g, const struct ip *ip, bool served);
-/* If it has left: from now on it is served. */
+/* Marks an address that has left as `served` (see gate_leave()). Does nothing for other addresses. */
 void gate_serve(struct gate *g, const struct ip *ip);
 
-/* Whether a frame from an Ethernet would be dropped now. 0 or a negative errno. */
+/* Tests whether an Ethernet frame would be dropped now. Returns 0 or a negative errno. */
 int gate_try(struct gate *g, enum gate_way way, const void *frame, size_t size, bool *ret_dropped);
 
-/* Their descriptors; good as long as the gate. */
+/* Stores the descriptors of the two programs, which remain valid as long as `g` exists. */
 void gate_programs(const struct gate *g, int ret_program[static GATE_WAYS]);
-/* On one interface, in the place of what an earlier process hung there. 0 or a negative errno. */
+/* Attaches the filter to one interface, replacing that of an earlier process. Returns 0 or a negative
+ * errno. */
 int gate_hang(struct gate *g, struct netlink *n, unsigned ifindex);
-/* Why it could not be hung there. */
+/* Returns an explanation for an error of gate_hang(). */
 const char *gate_hang_error(int error);
 
-/* The addresses of the gate that now hangs on the interface, an earlier process's: those it guards, and those
- * that have just left. 0 also if none hangs there; -EPERM: this process may not look. */
+/* gate_each_left() calls `on_found` for each address in the filter that an earlier process has attached to
+ * the interface: the registered ones, and those that have recently left. It returns 0, even if no filter is
+ * attached, or a negative errno. -EPERM means that this process may not read the filter. */
 typedef void gate_found_fn(void *user, const struct ip *ip, uint8_t prefix);
 int gate_each_left(uint32_t instance, struct netlink *n, unsigned ifindex, gate_found_fn *on_found,
                    void *user);
 
-/* gate_sweep.c: takes everything of this instance off every interface. Needs neither libbpf nor the gate. */
+/* Detaches this instance's filter from all interfaces (gate_sweep.c). Needs neither libbpf nor a struct
+ * gate. */
 int gate_sweep(uint32_t instance);

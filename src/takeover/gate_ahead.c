@@ -1,3 +1,5 @@
+/* The thread of haven-core that polls the TCX programs of each interface and moves the lease filter to the
+ * front. */
 #include "takeover/gate_ahead.h"
 
 #include "base/text.h"
@@ -14,7 +16,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-/* Between two looks: two short questions for each interface. */
+/* The polling interval. Each check makes two quick system calls for each interface. */
 #define LOOK_EVERY_MS 250
 
 struct list {
@@ -23,28 +25,29 @@ struct list {
 };
 
 struct finding {
-        unsigned ifindex; /* 0: the gate is first everywhere */
+        unsigned ifindex; /* 0 if the lease filter is first on all interfaces. */
         char text[GATE_AHEAD_TEXT];
 };
 
-/* What loop and thread tell each other changes hands by an exchange of pointers: neither waits for the other.
- */
+/* The event loop and the thread pass data to each other by atomically exchanging pointers, so neither waits
+ * for the other. */
 struct gate_ahead {
         pthread_t thread;
-        int wake; /* eventfd */
+        int wake; /* An eventfd. */
         atomic_bool end;
-        _Atomic(struct list *) fresh;    /* for the thread; NULL: it has it */
-        _Atomic(struct finding *) found; /* for the loop */
+        _Atomic(struct list *) fresh;    /* A new interface list for the thread; NULL once it is taken. */
+        _Atomic(struct finding *) found; /* A new result for the event loop. */
 
-        uint32_t instance; /* these are the thread's */
+        uint32_t instance; /* The fields of this block belong to the thread. */
         int program[GATE_WAYS];
         uint32_t id[GATE_WAYS];
         struct list *list;
 
-        struct finding last; /* the loop's */
+        struct finding last; /* Belongs to the event loop. */
 };
 
-/* Off first where it hangs behind: the same program hangs only once. Meanwhile there is the one in clsact. */
+/* Attaches the lease filter at the front of the TCX list. If it is already further back, it is detached
+ * first, because a program can be attached only once. The clsact filter stays in place meanwhile. */
 static int go_first(const struct gate_ahead *g, unsigned ifindex, enum gate_way way,
                     const struct tcx_list *list)
 {
@@ -59,7 +62,9 @@ static int go_first(const struct gate_ahead *g, unsigned ifindex, enum gate_way 
         return tcx_add_first(ifindex, way, g->program[way]);
 }
 
-/* 0, also when the interface has gone; -EINVAL: no TCX in this kernel. */
+/* Checks one direction of an interface, and moves the filter to the front if necessary. Returns 0 on success
+ * or if the interface is gone, -EINVAL if the kernel has no TCX, or another negative errno with a message in
+ * `text`. */
 static int look(const struct gate_ahead *g, unsigned ifindex, enum gate_way way,
                 char text[static GATE_AHEAD_TEXT])
 {
@@ -86,12 +91,12 @@ static void tell(struct gate_ahead *g, const struct finding *finding)
         struct finding *copy = malloc(sizeof(*copy));
 
         if (!copy)
-                return; /* with the next look */
+                return; /* The next check reports it. */
         *copy = *finding;
         free(atomic_exchange(&g->found, copy));
 }
 
-/* False where this kernel has no TCX. */
+/* Checks all interfaces and publishes the result. Returns false if the kernel has no TCX. */
 static bool look_at_all(struct gate_ahead *g)
 {
         struct finding finding = {0};
@@ -184,7 +189,7 @@ void gate_ahead_watch(struct gate_ahead *g, const unsigned *ifindex, size_t coun
         struct list *list = malloc(sizeof(*list) + count * sizeof(*ifindex));
 
         if (!list)
-                return; /* with the next change of interfaces */
+                return; /* The next change of interfaces tries again. */
         list->count = count;
         memcpy(list->ifindex, ifindex, count * sizeof(*ifindex));
         free(atomic_exchange(&g->fresh, list));

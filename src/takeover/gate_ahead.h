@@ -1,22 +1,24 @@
-/* gate_ahead.h - keeps the gate in front of the programs of others.
+/* Keeps the lease filter ahead of the eBPF programs of other software.
  *
- * Where the kernel has TCX (tcx.h), programs may hang in front of every filter of clsact, and let pass what
- * the gate would drop. The kernel tells nobody when one comes. So a thread looks often, and hangs the gate
- * before it, in addition to clsact. A thread, since the kernel takes its time for that. */
+ * On kernels with TCX (tcx.h), other programs can run before all clsact filters, and accept packets that the
+ * lease filter would drop. The kernel sends no notification when such a program is attached. A thread
+ * therefore polls for them, and attaches the lease filter in front, in addition to clsact. The event loop
+ * cannot do this, because attaching is slow. */
 #pragma once
 
 #include "takeover/gate_hook.h"
 
 struct gate_ahead;
 
-/* The programs are duplicated. 0, or a negative errno. */
+/* Starts the thread. The descriptors in `program` are duplicated. Returns 0 or a negative errno. */
 int gate_ahead_new(uint32_t instance, const int program[static GATE_WAYS], struct gate_ahead **ret_ahead);
-/* Waits until the thread has ended. What hangs stays. NULL is fine. */
+/* Stops the thread and waits for it. Attached programs stay in the kernel. Accepts NULL. */
 void gate_ahead_free(struct gate_ahead *g);
 
-/* The interfaces to look after: all there are. Copies. */
+/* Sets the interfaces to monitor, which should be all of them. The array is copied. */
 void gate_ahead_watch(struct gate_ahead *g, const unsigned *ifindex, size_t count);
 
-/* Some interface where a program of others is still first, as of the last look. False if there is none. */
+/* gate_ahead_beaten() returns true if the last check found an interface on which another program still runs
+ * first. It stores that interface and an explanation. */
 #define GATE_AHEAD_TEXT 128
 bool gate_ahead_beaten(struct gate_ahead *g, unsigned *ret_ifindex, char text[static GATE_AHEAD_TEXT]);

@@ -1,3 +1,4 @@
+/* The rtnetlink traffic control requests that attach, find and detach the lease filter. */
 #include "takeover/gate_hook.h"
 #include "takeover/tcx.h"
 
@@ -9,10 +10,10 @@
 #include <linux/rtnetlink.h>
 #include <unistd.h>
 
-/* First of all filters: one before us that says "accept" would pass what we must drop. */
+/* The lease filter must run first, because an earlier filter could accept a packet that must be dropped. */
 #define PRIORITY 1
 
-/* The lowest bit of a handle: the clsact is ours. */
+/* The lowest bit of a handle is set if haven created the clsact qdisc. */
 #define OTHERS_CLSACT 0U
 #define OUR_CLSACT    1U
 
@@ -27,7 +28,7 @@ static uint32_t handle_of(uint32_t instance, uint32_t whose)
 {
         uint32_t handle = (instance & ~1U) | whose;
 
-        return handle > 1 ? handle : 2 | whose; /* 0 asks the kernel to choose one */
+        return handle > 1 ? handle : 2 | whose; /* Handle 0 would make the kernel choose one. */
 }
 
 static struct nlmsghdr *begin(struct netlink *n, void *buffer, uint16_t type, uint16_t flags,
@@ -117,8 +118,8 @@ int gate_hook_find(struct netlink *n, unsigned ifindex, uint32_t instance, enum 
         return r == 0 ? 0 : filter_get(n, ifindex, way, handle_of(instance, OTHERS_CLSACT), ret_id);
 }
 
-/* What an earlier process hung in front of clsact (gate_ahead.h) goes by a deadline that nobody moves any
- * more. */
+/* Replaces the TCX program of an earlier process (gate_ahead.h), because nothing extends that program's
+ * deadline anymore. */
 static int replace_ahead(unsigned ifindex, enum gate_way way, uint32_t instance, int program)
 {
         struct tcx_list list;
@@ -138,7 +139,7 @@ int gate_hook_hang(struct netlink *n, unsigned ifindex, uint32_t instance,
         int r = clsact_request(n, RTM_NEWQDISC, NLM_F_CREATE | NLM_F_EXCL, ifindex);
 
         if (r == -EEXIST) {
-                /* "change it in no way": refused for another kind than the one that is there */
+                /* This request changes nothing, but fails if the existing qdisc has another type. */
                 r = clsact_request(n, RTM_NEWQDISC, NLM_F_CREATE, ifindex);
                 if (r == -EINVAL)
                         return -EMEDIUMTYPE;
@@ -211,7 +212,8 @@ int gate_hook_take_off(struct netlink *n, unsigned ifindex, uint32_t instance)
                                 result = r;
                 }
                 if (was_there && whose == OUR_CLSACT && is_empty(n, ifindex))
-                        clsact_request(n, RTM_DELQDISC, 0, ifindex); /* empty, it harms nobody */
+                        /* An empty qdisc is harmless if this fails. */
+                        clsact_request(n, RTM_DELQDISC, 0, ifindex);
         }
         return result;
 }

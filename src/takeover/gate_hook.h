@@ -1,21 +1,24 @@
-/* gate_hook.h - where the gate's two programs hang in the kernel: filters of an interface's clsact, and in
- * front of it as well where others do (gate_ahead.h).
+/* Attaches the two programs of the lease filter to an interface as filters of its clsact qdisc. If other
+ * software uses TCX, they are attached there as well (gate_ahead.h).
  *
- * Filters keep the programs, and these their maps, alive without any process. They are told from those of
- * others, and of other havends in the same network namespace, by their handle, which is made of `instance`.
- * A clsact that somebody else has made is used and left alone; the handle remembers whose it is. */
+ * The tc filters keep the programs and their maps loaded even when no process is running. The filter handle
+ * is derived from `instance`, which distinguishes these filters from those of other software and of other
+ * havend instances in the network namespace. A clsact qdisc that other software has created is used but never
+ * removed. The handle records who created the qdisc. */
 #pragma once
 
 #include "takeover/netlink.h"
 
 enum gate_way { GATE_IN, GATE_OUT, GATE_WAYS };
 
-/* Hangs both, each in the place of one that hangs there already, without a moment between. -EMEDIUMTYPE: the
- * interface has the older "ingress" instead of clsact, which has no place at its egress. */
+/* Attaches both programs, atomically replacing any earlier ones of this instance. Returns 0 or a negative
+ * errno. -EMEDIUMTYPE means that the interface has the older "ingress" qdisc instead of clsact, which has no
+ * egress hook. */
 int gate_hook_hang(struct netlink *n, unsigned ifindex, uint32_t instance,
                    const int program[static GATE_WAYS]);
-/* Takes both off, and clsact if it was ours and nothing else hangs there. 0 also if nothing was there. */
+/* Detaches both programs. Also removes the clsact qdisc if haven created it and it has no other filters.
+ * Returns 0, even if nothing was attached, or a negative errno. */
 int gate_hook_take_off(struct netlink *n, unsigned ifindex, uint32_t instance);
-/* The kernel's number of the program that hangs there. -ENOENT if none does. */
+/* Finds the kernel's ID of the attached program. Returns 0, or -ENOENT if none is attached. */
 int gate_hook_find(struct netlink *n, unsigned ifindex, uint32_t instance, enum gate_way way,
                    uint32_t *ret_id);

@@ -1,5 +1,5 @@
-/* gate_keep.c - the gate on every interface of this machine, on those too that come later, and on those again
- * from which somebody took it. */
+/* Keeps the lease filter attached to every interface, including new interfaces and those from which other
+ * software has removed it. Implements the takeover_gate_*() functions of takeover.h. */
 #include "takeover/address.h"
 #include "takeover/gate.h"
 #include "takeover/gate_ahead.h"
@@ -18,7 +18,7 @@ static void hang(struct takeover *t, struct link *link)
 
         link->hook_tried = true;
         link->hook_error = r;
-        if (r == -ENODEV) /* gone already: the message of it is on its way */
+        if (r == -ENODEV) /* The interface is gone, and its notification has not arrived yet. */
                 link->hook_error = 0;
         else if (r < 0)
                 log_error(
@@ -87,7 +87,8 @@ int takeover_gate_open(struct takeover *t, uint32_t instance, char reason[static
 
         if (r < 0)
                 return r;
-        /* what still waits in the name of an address that the gate before kept in must not get out now */
+        /* Carry the addresses of the previous filter over, so that packets that are still queued from them
+         * cannot get out. */
         each_left(t, instance, on_left, &(struct leaving){.takeover = t, .fresh = fresh});
         gate_ahead_free(t->ahead);
         t->ahead = NULL;

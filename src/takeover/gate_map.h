@@ -1,32 +1,36 @@
-/* gate_map.h - what the gate in the kernel (gate.bpf.c) and haven share: read by both compilers. */
+/* The data structures that the eBPF lease filter (gate.bpf.c) shares with haven-core. This header is compiled
+ * for both. */
 #pragma once
 
 #include <linux/types.h>
 
 #define GATE_ADDRESSES_MAX 1024
 
-/* Memory of the programs that haven-core maps: renewing the lease is a store. */
+/* The global variable of the programs. haven-core maps it, and renews the lease with a single store. */
 struct gate_shared {
-        __u64 lease_end_ns; /* CLOCK_BOOTTIME */
-        __u32 instance;     /* which havend's */
+        __u64 lease_end_ns; /* The lease expiry on CLOCK_BOOTTIME. */
+        __u32 instance;     /* Identifies the havend that loaded the filter. */
         __u32 unused;
 };
 
-/* IPv4 as ::ffff:a.b.c.d, which no packet carries (RFC 4291 2.5.5.2 maps it inside a host only). */
+/* An address as a map key. IPv4 is stored as ::ffff:a.b.c.d, which no packet carries, because this mapping is
+ * used only inside a host (RFC 4291 2.5.5.2). */
 struct gate_key {
         __u8 bytes[16];
 };
 
 enum gate_mode {
-        GATE_LEASED, /* passes until the lease's end, then nothing */
-        GATE_SHUT,   /* passes nothing */
-        GATE_LEFT,   /* not here any more: what this host still sends in its name is late, until `until_ns` */
-        GATE_SERVED, /* the same, but it goes on here as a real server's: late is what still answers for it */
+        GATE_LEASED, /* Traffic passes until the lease expires. */
+        GATE_SHUT,   /* All traffic is blocked. */
+        GATE_LEFT,   /* The address was removed; drop what this host still sends from it until `until_ns`. */
+        /* Like GATE_LEFT, but a real server still uses the address, so drop only its ARP and neighbor
+         * discovery. */
+        GATE_SERVED,
 };
 
 struct gate_entry {
-        __u64 until_ns; /* CLOCK_BOOTTIME; of GATE_LEFT, GATE_SERVED */
-        __u8 mode;      /* enum gate_mode */
-        __u8 prefix;    /* of the address as it is in the kernel, for whoever clears up after us */
+        __u64 until_ns; /* On CLOCK_BOOTTIME; for GATE_LEFT and GATE_SERVED. */
+        __u8 mode;      /* A value of enum gate_mode. */
+        __u8 prefix;    /* The prefix length, which a later havend needs to remove the address. */
         __u8 unused[6];
 };

@@ -1,5 +1,5 @@
-/* A file of its own: the supervisor takes it from the archive, and with it neither libbpf nor an event loop.
- */
+/* Detaches the lease filter from all interfaces. This is a separate file so that the supervisor can link it
+ * from the static library without pulling in libbpf or the event loop. */
 #include "takeover/gate.h"
 #include "takeover/gate_hook.h"
 #include "takeover/interfaces.h"
@@ -19,7 +19,7 @@ int gate_sweep(uint32_t instance)
         for (size_t i = 0; i < all.link_count; i++) {
                 int failed = gate_hook_take_off(&n, all.links[i].index, instance);
                 if (failed < 0 && failed != -ENODEV)
-                        r = failed; /* go on: what can be taken off shall be */
+                        r = failed; /* Continue with the other interfaces. */
         }
         interfaces_free(&all);
         netlink_close(&n);

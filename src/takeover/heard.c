@@ -1,3 +1,5 @@
+/* Decides whether a received ARP or neighbor discovery packet is a claim, a probe or a verification for a
+ * virtual IP. */
 #include "takeover/heard.h"
 
 #include <string.h>
@@ -14,7 +16,7 @@ struct heard heard_arp(const struct arp *arp, bool to_us, const struct ip *ip, s
         struct heard heard = {.has_mac = true, .mac = arp->sender_mac, .neighbour = arp->sender_ip};
 
         if (mac_equal(arp->sender_mac, own))
-                return (struct heard){0}; /* our own words, brought back by a bridge or a bond */
+                return (struct heard){0}; /* This node's own packet, reflected by a bridge or bond. */
         if (ip_equal(&arp->sender_ip, ip))
                 heard.kind = HEARD_CLAIM;
         else if (!ip_equal(&arp->target_ip, ip))
@@ -22,7 +24,7 @@ struct heard heard_arp(const struct arp *arp, bool to_us, const struct ip *ip, s
         else if (is_unspecified(&arp->sender_ip))
                 heard.kind = HEARD_PROBE;
         else if (to_us)
-                heard.kind = HEARD_PROOF; /* an answer, or a question to the MAC it has in its cache: ours */
+                heard.kind = HEARD_PROOF; /* The neighbor has this node's MAC address in its cache. */
         return heard;
 }
 
@@ -40,7 +42,7 @@ struct heard heard_ndp(const struct ndp *ndp, const struct ip *source, const str
                 if (ndp->has_nonce && memcmp(ndp->nonce, own.bytes, sizeof(ndp->nonce)) == 0)
                         return (struct heard){0};
                 heard.kind = HEARD_PROBE;
-                /* another haven's nonce is its MAC; a random one serves the tie-break as well */
+                /* haven uses its MAC address as the nonce. A random nonce breaks the tie just as well. */
                 heard.has_mac = ndp->has_nonce;
                 memcpy(heard.mac.bytes, ndp->nonce, sizeof(ndp->nonce));
         } else if (ip_equal(destination, ip) && !is_unspecified(source)) {

@@ -1,7 +1,9 @@
-/* heard.h - what a packet from a neighbour means for one floating address. Pure.
+/* Classifies an ARP or neighbor discovery packet with respect to one virtual IP. These functions have no side
+ * effects.
  *
- * CLAIM: another station says that it has the address. PROBE: another station asks whether it may take it.
- * PROOF: a neighbour sends to us what it sends to the address. */
+ *   HEARD_CLAIM  another host says that it has the address
+ *   HEARD_PROBE  another host checks whether it may take the address
+ *   HEARD_PROOF  a neighbor has sent a packet for the address to this node */
 #pragma once
 
 #include "takeover/arp.h"
@@ -13,13 +15,13 @@ enum heard_kind { HEARD_NOTHING, HEARD_CLAIM, HEARD_PROBE, HEARD_PROOF };
 
 struct heard {
         enum heard_kind kind;
-        bool has_mac; /* always, but for an IPv6 station that leaves it out */
+        bool has_mac; /* False only if an IPv6 host omits its MAC address. */
         struct mac mac;
-        struct ip neighbour; /* of a PROOF: who it was */
+        struct ip neighbour; /* The sender of a HEARD_PROOF. */
 };
 
-/* `to_us`: the frame was addressed to our MAC, not broadcast. */
+/* `to_us` means that the frame was sent to this node's MAC address, not broadcast. */
 struct heard heard_arp(const struct arp *arp, bool to_us, const struct ip *ip, struct mac own);
-/* `source` and `destination` as in the IPv6 header. */
+/* `source` and `destination` are the addresses in the IPv6 header. */
 struct heard heard_ndp(const struct ndp *ndp, const struct ip *source, const struct ip *destination,
                        const struct ip *ip, struct mac own);

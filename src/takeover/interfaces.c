@@ -1,3 +1,4 @@
+/* Parses rtnetlink messages into the tables of interfaces and addresses, and searches those tables. */
 #include "takeover/interfaces.h"
 
 #include "base/text.h"
@@ -10,7 +11,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* linux/if.h has these and cannot be included beside net/if.h. */
+/* These constants are from linux/if.h, which cannot be included together with net/if.h. */
 #define FLAG_LOWER_UP     (1u << 16)
 #define OPERSTATE_UNKNOWN 0
 #define OPERSTATE_UP      6
@@ -22,7 +23,8 @@ void interfaces_free(struct interfaces *all)
         *all = (struct interfaces){0};
 }
 
-/* The list with room for one more than `count`; NULL, and the list as it was, without memory. */
+/* Returns `list`, reallocated if necessary to hold `count` + 1 elements. Returns NULL and leaves the list
+ * unchanged if memory runs out. */
 static void *grown(void *list, size_t *room, size_t count, size_t size)
 {
         size_t wanted = *room ? *room * 2 : 16;
@@ -43,7 +45,7 @@ static struct link *link_find(const struct interfaces *all, unsigned index)
         return NULL;
 }
 
-/* The one that is known, or a new one; NULL without memory. */
+/* Finds or creates the entry of an interface. Returns NULL if memory runs out. */
 static struct link *link_get(struct interfaces *all, unsigned index)
 {
         struct link *known = link_find(all, index);
@@ -66,7 +68,7 @@ static void address_drop(struct interfaces *all, struct local_address *a)
         locals_remove(&all->addresses, a);
 }
 
-/* Its addresses go with it, whether or not the kernel said so one by one. */
+/* Removes an interface and its addresses, even if the kernel has not reported each address. */
 static void link_drop(struct interfaces *all, unsigned index)
 {
         struct link *known = link_find(all, index);
@@ -101,13 +103,14 @@ static void read_other_names(struct link *link, const struct nlattr *list)
         }
 }
 
-/* What a message does not name has not changed: that of a wireless event has a name and no MAC. */
+/* Applies a link message. Attributes that it lacks keep their values; for example, the message for a wireless
+ * event has a name but no MAC address. */
 static int apply_link(struct interfaces *all, const struct nlmsghdr *message)
 {
         const struct ifinfomsg *head = mnl_nlmsg_get_payload(message);
         const struct nlattr *attribute;
 
-        /* AF_BRIDGE tells of ports: its RTM_DELLINK means "left the bridge", not "is gone". */
+        /* Ignore AF_BRIDGE messages, in which RTM_DELLINK means only that a port has left its bridge. */
         if (mnl_nlmsg_get_payload_len(message) < sizeof(*head) || head->ifi_family != AF_UNSPEC)
                 return 0;
         if (message->nlmsg_type == RTM_DELLINK) {
@@ -118,7 +121,8 @@ static int apply_link(struct interfaces *all, const struct nlmsghdr *message)
         if (!link)
                 return -ENOMEM;
         const struct link before = *link;
-        const struct nlattr *other_names = NULL; /* kernels differ in the order of attributes */
+        /* Applied later, because kernels differ in attribute order. */
+        const struct nlattr *other_names = NULL;
         bool complete = false;
         mnl_attr_for_each(attribute, message, sizeof(*head))
         {
@@ -143,7 +147,7 @@ static int apply_link(struct interfaces *all, const struct nlmsghdr *message)
                 default: break;
                 }
         }
-        if (complete || other_names) /* without a list of them there are none */
+        if (complete || other_names) /* A complete message without the list means that there are no names. */
                 memset(link->other_name, 0, sizeof(link->other_name));
         if (other_names)
                 read_other_names(link, other_names);
@@ -197,7 +201,7 @@ static int apply_address(struct interfaces *all, const struct nlmsghdr *message)
                 .ifindex = head->ifa_index, .ip.family = head->ifa_family, .prefix = head->ifa_prefixlen};
         mnl_attr_for_each(attribute, message, sizeof(*head))
         {
-                /* On point-to-point links IFA_ADDRESS is the other end; IFA_LOCAL is always ours. */
+                /* On point-to-point links, IFA_ADDRESS is the peer. IFA_LOCAL is always the local address. */
                 uint16_t type = mnl_attr_get_type(attribute);
                 if (type == IFA_FLAGS && mnl_attr_validate(attribute, MNL_TYPE_U32) == 0)
                         address.no_route = mnl_attr_get_u32(attribute) & IFA_F_NOPREFIXROUTE;
@@ -214,7 +218,8 @@ static int apply_address(struct interfaces *all, const struct nlmsghdr *message)
         return interfaces_note(all, &address, message->nlmsg_type == RTM_NEWADDR);
 }
 
-/* Whoever removes a queueing discipline removes every filter on it, and says no more than that. */
+/* Marks an interface for reattaching the lease filter after a qdisc or filter was deleted. Deleting a qdisc
+ * removes all of its filters without separate notifications. */
 static void apply_unhooked(struct interfaces *all, const struct nlmsghdr *message)
 {
         const struct tcmsg *head = mnl_nlmsg_get_payload(message);

@@ -1,4 +1,5 @@
-/* interfaces.h - the machine's interfaces and addresses, as rtnetlink last told. No system call in here. */
+/* Tables of the machine's interfaces and addresses, built from rtnetlink messages. This module makes no
+ * system calls. */
 #pragma once
 
 #include "base/ip.h"
@@ -11,60 +12,65 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define LINK_NAMES 8 /* udev gives four at most; longer ones, and more, are not known here */
+#define LINK_NAMES 8 /* udev assigns at most four; further names and overlong ones are ignored. */
 
 struct link {
         unsigned index;
         char name[IFNAMSIZ];
-        char other_name[LINK_NAMES][IFNAMSIZ]; /* alternative ones; empty: no more */
+        char other_name[LINK_NAMES][IFNAMSIZ]; /* The alternative names, up to the first empty one. */
         struct mac mac;
-        uint8_t operstate; /* RFC 2863, as Linux counts */
-        bool speaks_arp;   /* an Ethernet with neighbours; not lo, dummy, a tunnel */
-        bool carrier;      /* up, and the other end of the cable is there */
-        bool hook_tried; /* the gate was hung on it, or it was tried; false again when a filter of it went */
-        int hook_error;  /* 0, or why it could not */
+        uint8_t operstate; /* The RFC 2863 operational state, in Linux's numbering. */
+        bool speaks_arp;   /* An Ethernet with neighbors, unlike lo, a dummy interface or a tunnel. */
+        bool carrier;      /* The interface is up and has a link. */
+        /* Attaching the lease filter was attempted; cleared when any tc filter is removed. */
+        bool hook_tried;
+        int hook_error; /* The error of that attempt, or 0. */
 };
 
 struct interfaces {
         struct link *links;
         size_t link_count, link_room;
         struct locals addresses;
-        uint64_t changes;     /* grows with each difference that a message made */
-        uint64_t own_changes; /* with each in addresses that are not known to float */
+        uint64_t changes;     /* Counts the changes to the tables. */
+        uint64_t own_changes; /* Counts the changes of addresses that are not known to be virtual IPs. */
 };
 
 void interfaces_free(struct interfaces *all);
 
-/* Takes one RTM_{NEW,DEL}{LINK,ADDR}, RTM_DEL{QDISC,TFILTER} message; passes over all others. 0, or -ENOMEM.
- */
+/* Applies an RTM_NEWLINK, RTM_DELLINK, RTM_NEWADDR, RTM_DELADDR, RTM_DELQDISC or RTM_DELTFILTER message, and
+ * ignores all others. Returns 0 or -ENOMEM. */
 int interfaces_apply(struct interfaces *all, const struct nlmsghdr *message);
-/* The same as libmnl wants its callbacks; `all` is a struct interfaces. MNL_CB_OK, or MNL_CB_ERROR and errno.
- */
+/* Calls interfaces_apply() as a libmnl callback; `all` is a struct interfaces. Returns MNL_CB_OK, or
+ * MNL_CB_ERROR with errno set. */
 int interfaces_collect(const struct nlmsghdr *message, void *all);
 
-/* What we did ourselves, ahead of the kernel's message about it. 0, or -ENOMEM. */
+/* Records an address that haven itself has added (`there`) or removed, before the kernel's notification
+ * arrives. Returns 0 or -ENOMEM. */
 int interfaces_note(struct interfaces *all, const struct local_address *a, bool there);
 
-/* Pointers are good until the next interfaces_apply(). NULL if there is none. */
+/* The following lookups return NULL if there is no match. The pointers are valid until the next
+ * interfaces_apply(). */
 const struct link *interfaces_by_index(const struct interfaces *all, unsigned index);
-/* By its name, or an alternative one. */
+/* Finds an interface by its name or an alternative name. */
 const struct link *interfaces_by_name(const struct interfaces *all, const char *name);
 const struct link *interfaces_carrying(const struct interfaces *all, const struct ip *ip);
-/* It is on an interface without neighbours, such as lo, as a real server's behind a director is. */
+/* Returns true if the address is on an interface without neighbors, such as lo. That is how a real server
+ * behind a director has it. */
 bool interfaces_serve(const struct interfaces *all, const struct ip *ip);
-/* NULL if it is not there. */
+/* Returns the entry of the address on that interface, or NULL. */
 const struct local_address *interfaces_find(const struct interfaces *all, unsigned ifindex,
                                             const struct ip *ip);
 bool interfaces_has(const struct interfaces *all, unsigned ifindex, const struct ip *ip);
-/* Some interface of this machine has this MAC. */
+/* Returns true if any interface of this machine has this MAC address. */
 bool interfaces_own_mac(const struct interfaces *all, struct mac mac);
-/* Another address of the interface lies in the same network of the same length. */
+/* Returns true if another address of the interface is in the same network, with the same prefix length. */
 bool interfaces_shares_network(const struct interfaces *all, unsigned ifindex, const struct ip *ip,
                                uint8_t prefix);
 
-/* The interface of which some address's network covers `ip`: the narrowest network first, then one with
- * carrier, then the older interface. Addresses for which `ignore` says true do not count: floating ones prove
- * nothing. */
+/* interfaces_covering() returns the interface that has an address whose network contains `ip`. It prefers the
+ * longest prefix, then an interface with a carrier, and then the lowest index. Addresses for which `ignore`
+ * returns true do not count, because a virtual IP does not prove that the interface is connected to its
+ * network. */
 typedef bool interfaces_ignore_fn(void *user, const struct ip *ip);
 const struct link *interfaces_covering(const struct interfaces *all, const struct ip *ip,
                                        interfaces_ignore_fn *ignore, void *user);

@@ -1,12 +1,13 @@
-/* lease.c - the kernel's lifetime of a held address: the dead-man's switch behind the
- * gate (gate.h), and in its place where there is none. */
+/* Sets and renews the kernel's lifetime (valid_lft) of a held address. The lifetime is a dead man's switch.
+ * It backs up the eBPF lease filter (gate.h), and is the only such protection if there is no filter. */
 
 #include "takeover/address.h"
 
 #include <stdio.h>
 
-/* The kernel counts whole seconds and checks on a coarse timer: measured, a lifetime of 1 s ends after 1.01
- * to 1.24 s, and by its source (check_lifetime, ADDRCONF_TIMER_FUZZ_MINUS) never more than HZ/50 early. */
+/* The kernel counts whole seconds and checks them on a coarse timer. In measurements, a lifetime of 1 s ends
+ * after 1.01 to 1.24 s. According to the kernel source (check_lifetime, ADDRCONF_TIMER_FUZZ_MINUS), it never
+ * ends more than HZ/50 early. */
 #define KERNEL_EARLY_MS 20
 
 bool lease_over(const struct address *a, instant now)
@@ -14,8 +15,9 @@ bool lease_over(const struct address *a, instant now)
         return instant_reached(now, a->lease_end);
 }
 
-/* The more addresses an interface has, the longer Linux takes to write one: half a millisecond with a thousand of IPv6. So behind a gate
- * they live a second longer for each so many. Not those with routes, which are set again with each lifetime. */
+/* The more addresses an interface has, the longer Linux takes to update one: half a millisecond with a
+ * thousand IPv6 addresses. With the lease filter, the lifetime therefore grows by one second for every MANY
+ * addresses. Addresses with routes are exempt, because each lifetime update also restores their routes. */
 #define MANY 32
 
 static bool may_live_longer(const struct address *a)
@@ -28,15 +30,16 @@ static span longer(const struct address *a)
         return span_s(may_live_longer(a) ? (int64_t)(a->takeover->floating.count / MANY) : 0);
 }
 
-/* Another part of it for each who asks: what was written together is not due together. */
+/* Returns a different fraction of `whole` on each call, so that addresses that were written together do not
+ * become due together. */
 static span part_of(struct takeover *t, span whole)
 {
         return span_us(whole.us / 256 * t->part++);
 }
 
-/* Whole seconds, rounded up: it may live a little longer than the lease, never less. Behind a gate, which
- * ends it to the microsecond, the lifetime only clears up after us: twice the lease and more, so that a
- * process that was late by a whole lease finds the address where it left it. */
+/* Returns the lifetime in whole seconds, rounded up so that it never ends before the lease. With the lease
+ * filter, which enforces the exact expiry, the lifetime serves only for cleanup. It is then more than twice
+ * the lease, so that the address survives even if haven-core is delayed by a whole lease. */
 static uint32_t seconds_left(const struct address *a, instant now)
 {
         int64_t us = span_between(now, a->lease_end).us;
@@ -48,7 +51,8 @@ static uint32_t seconds_left(const struct address *a, instant now)
         return s >= NETLINK_FOREVER ? NETLINK_FOREVER : (uint32_t)s;
 }
 
-/* "eth0:web", as `ip address` takes it. NULL: none, or longer than the kernel's name has room for. */
+/* Returns the label in the form that `ip address` uses, such as "eth0:web". Returns NULL if there is no label
+ * or it is too long for the kernel. */
 static const char *label_of(const struct address *a, char label[static IFNAMSIZ])
 {
         int n = a->label[0] && a->ip.family == AF_INET
@@ -92,18 +96,20 @@ int lease_write(struct address *a, instant now)
         return 0;
 }
 
-/* Thousands of lifetimes that end together are not written in one go: so many at most in a millisecond. */
+/* The maximum number of lifetime updates per millisecond, so that thousands of them cannot run in one
+ * burst. */
 #define WRITES_A_MS 5
 
-/* When this address has its turn. */
+/* Reserves the next time slot for a lifetime update. */
 static instant next_turn(struct takeover *t, instant now)
 {
         t->write_at = instant_max(now, instant_add(t->write_at, span_us(1000 / WRITES_A_MS)));
         return t->write_at;
 }
 
-/* Half of the lifetime is left as room for a stalled process. Between two renewals a lease may reach beyond
- * the kernel's lifetime; then a timer sees to it, in case no further renewal comes. */
+/* Renews the lifetime once half of it has passed, which leaves the other half as a margin for a stalled
+ * process. If the lease extends beyond the current lifetime, a timer does the update in case no further lease
+ * renewal arrives. */
 void lease_refresh(struct address *a, instant now)
 {
         if (lease_over(a, now)) {
@@ -123,17 +129,18 @@ void lease_refresh(struct address *a, instant now)
                         return;
                 }
         } else if (a->due[DUE_REFRESH].us != INSTANT_NEVER.us) {
-                return; /* it comes by the timer */
+                return; /* The timer will call this function again. */
         }
         a->has_turn = false;
-        /* A failure leaves half_at behind, so that the next renewal tries again; that the address or its
-         * interface is gone is told by the watch. */
+        /* After a failure, `half_at` stays in the past, so the next renewal tries again. watch.c reports if
+         * the address or its interface is gone. */
         address_due(a, DUE_REFRESH, INSTANT_NEVER);
         lease_write(a, now);
 }
 
-/* No heartbeat leaves before all is adopted. What the kernel has said of the lifetime, it has said since `began`; behind a
- * gate there is half a second to spare in any case. */
+/* haven-core sends no heartbeat until all addresses are adopted, so with many addresses the lifetime updates
+ * are deferred. The remaining lifetime that the kernel has reported was read after `began`, which gives a
+ * safe lower bound. With the lease filter, there is a margin of half a second in any case. */
 int lease_adopt(struct address *a, instant now)
 {
         struct takeover *t = a->takeover;

@@ -1,3 +1,4 @@
+/* Implements the address table as an array with chained hash buckets. */
 #include "takeover/locals.h"
 
 #include <errno.h>
@@ -13,7 +14,7 @@ void locals_free(struct locals *l)
         *l = (struct locals){0};
 }
 
-/* FNV-1a; floating addresses tend to differ in the last byte alone. */
+/* Uses FNV-1a, which works well although virtual IPs often differ only in the last byte. */
 static uint32_t *bucket_of(const struct locals *l, const struct ip *ip)
 {
         uint32_t hash = 2166136261U;

@@ -1,4 +1,4 @@
-/* locals.h - the addresses of this machine, found by address: there may be thousands. */
+/* A hash table of the machine's addresses, keyed by IP address. There can be thousands of entries. */
 #pragma once
 
 #include "base/ip.h"
@@ -9,26 +9,26 @@ struct local_address {
         unsigned ifindex;
         struct ip ip;
         uint8_t prefix;
-        bool no_route;    /* its network's route is another address's business */
-        bool floats;      /* known to be no address of the machine's own */
-        uint32_t valid_s; /* what was left of its lifetime when the kernel last told; 0: it has not */
-        uint64_t since;   /* the smaller one came before; set by locals_put() */
-        uint32_t next;    /* in the same bucket, counted from 1; for locals.c */
+        bool no_route;    /* The address adds no route to its network (IFA_F_NOPREFIXROUTE). */
+        bool floats;      /* The address is known to be a virtual IP. */
+        uint32_t valid_s; /* The remaining lifetime in the kernel's last report, or 0 if unknown. */
+        uint64_t since;   /* A sequence number in insertion order, set by locals_put(). */
+        uint32_t next;    /* The next entry in the bucket as index + 1; private to locals.c. */
 };
 
 struct locals {
-        struct local_address *list; /* in no order */
+        struct local_address *list; /* The entries, in no particular order. */
         size_t count, room;
-        uint32_t *bucket; /* as many as there is room */
-        uint64_t came;    /* so far */
+        uint32_t *bucket; /* Has `room` elements. */
+        uint64_t came;    /* The number of insertions so far. */
 };
 
 void locals_free(struct locals *l);
-/* The first one of this address, from `after` on (NULL: from the beginning); NULL when there is no other.
- * Good until something is put or removed, as all pointers here. */
+/* Returns the next entry for `ip` after `after`, or the first one if `after` is NULL. Returns NULL if there
+ * is none. All pointers to entries are valid only until an entry is added or removed. */
 struct local_address *locals_find(const struct locals *l, const struct ip *ip,
                                   const struct local_address *after);
-/* A new one. 0, or -ENOMEM. */
+/* Adds a copy of `a`. Returns 0 or -ENOMEM. */
 int locals_put(struct locals *l, const struct local_address *a);
-/* The last of the list takes its place. */
+/* Removes an entry. The last entry of `list` moves into its place. */
 void locals_remove(struct locals *l, struct local_address *a);

@@ -1,4 +1,4 @@
-/* mac.h - an Ethernet address as a value. */
+/* A value type for Ethernet (MAC) addresses. */
 #pragma once
 
 #include <stdbool.h>
@@ -18,7 +18,8 @@ static inline bool mac_equal(struct mac a, struct mac b)
         return memcmp(a.bytes, b.bytes, sizeof(a.bytes)) == 0;
 }
 
-/* An order every station agrees upon: of two that ask for one address at once, the lower one may have it. */
+/* Orders MAC addresses in the same way on all hosts. If two hosts probe for an IP address at once, the one
+ * with the lower MAC address wins. */
 static inline bool mac_before(struct mac a, struct mac b)
 {
         return memcmp(a.bytes, b.bytes, sizeof(a.bytes)) < 0;

@@ -1,3 +1,5 @@
+/* Builds and parses the neighbor discovery packets with which haven-core probes, announces and verifies IPv6
+ * addresses. */
 #include "takeover/ndp.h"
 
 #include "base/bytes.h"
@@ -36,7 +38,8 @@ static uint32_t sum_words(uint32_t sum, const uint8_t *bytes, size_t n)
         return sum;
 }
 
-/* RFC 4443 2.3: over both addresses, the length, the protocol and the message. */
+/* Computes the ICMPv6 checksum over both addresses, the length, the protocol and the message (RFC 4443
+ * 2.3). */
 static void put_checksum(uint8_t packet[static NDP_PACKET_SIZE])
 {
         uint32_t sum = MESSAGE_SIZE + NEXT_ICMPV6;
@@ -63,20 +66,20 @@ static void encode(const struct form *f, uint8_t packet[static NDP_PACKET_SIZE])
         struct writer w;
 
         writer_init(&w, packet, NDP_PACKET_SIZE);
-        put_u32(&w, 6u << 28); /* version 6; no class, no flow */
+        put_u32(&w, 6u << 28); /* Version 6, with no traffic class or flow label. */
         put_u16(&w, MESSAGE_SIZE);
         put_u8(&w, NEXT_ICMPV6);
         put_u8(&w, NDP_HOP_LIMIT);
         put_bytes(&w, f->source.bytes, 16);
         put_bytes(&w, f->destination.bytes, 16);
         put_u8(&w, (uint8_t)f->type);
-        put_u8(&w, 0);  /* code */
-        put_u16(&w, 0); /* checksum, below */
+        put_u8(&w, 0);  /* The code. */
+        put_u16(&w, 0); /* The checksum, which put_checksum() fills in. */
         put_u8(&w, f->flags);
         put_bytes(&w, (const uint8_t[3]){0}, 3);
         put_bytes(&w, f->target.bytes, 16);
         put_u8(&w, (uint8_t)f->option);
-        put_u8(&w, 1); /* in units of eight bytes */
+        put_u8(&w, 1); /* The option length, in units of eight bytes. */
         put_bytes(&w, f->own.bytes, 6);
         assert(!w.failed && w.at == w.end);
         put_checksum(packet);
@@ -124,7 +127,8 @@ struct ip ndp_question(const struct ip *neighbour, const struct ip *ip, struct m
         return f.destination;
 }
 
-/* RFC 4861 4.6: options of a length of zero make the whole message void; unknown ones are passed over. */
+/* Decodes the options. An option of length zero invalidates the message, and unknown options are skipped (RFC
+ * 4861 4.6). */
 static int decode_options(struct reader *r, struct ndp *ndp)
 {
         enum option mac_option = ndp->type == NDP_ADVERTISEMENT ? OPTION_TARGET_MAC : OPTION_SOURCE_MAC;
@@ -153,7 +157,7 @@ int ndp_decode(const void *message, size_t size, struct ndp *ret_ndp)
 
         reader_init(&r, message, size);
         uint8_t type = get_u8(&r), code = get_u8(&r);
-        get_u16(&r); /* checksum: verified by the kernel */
+        get_u16(&r); /* The kernel has verified the checksum. */
         ndp.flags = get_u8(&r);
         get_bytes(&r, 3);
         const uint8_t *target = get_bytes(&r, 16);

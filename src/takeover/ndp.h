@@ -1,8 +1,9 @@
-/* ndp.h - neighbour solicitation and advertisement (RFC 4861 4.3, 4.4). Pure: bytes in and out.
+/* Encodes and decodes IPv6 neighbor solicitations and advertisements (RFC 4861 4.3, 4.4). These functions
+ * have no side effects.
  *
- * What we send is a whole IPv6 packet, because a packet socket carries it; what we receive begins at the
- * ICMPv6 header, because a raw socket delivers it so, with the checksum verified by the kernel (RFC
- * 3542 3.1). */
+ * Outgoing packets include the IPv6 header, because they are sent on a packet socket. Incoming messages begin
+ * at the ICMPv6 header, because they come from a raw socket. The kernel has already verified their checksum
+ * (RFC 3542 3.1). */
 #pragma once
 
 #include "base/ip.h"
@@ -12,8 +13,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define NDP_PACKET_SIZE 72  /* 40 of IPv6, 24 of the message, 8 of its one option */
-#define NDP_HOP_LIMIT   255 /* anything less has crossed a router and is refused (RFC 4861 7.1) */
+#define NDP_PACKET_SIZE 72 /* The IPv6 header (40), the message (24) and one option (8). */
+/* A lower value means that the packet was routed and is invalid (RFC 4861 7.1). */
+#define NDP_HOP_LIMIT 255
 
 enum ndp_type { NDP_SOLICITATION = 135, NDP_ADVERTISEMENT = 136 };
 
@@ -21,27 +23,32 @@ enum ndp_flag { NDP_ROUTER = 0x80, NDP_SOLICITED = 0x40, NDP_OVERRIDE = 0x20 };
 
 struct ndp {
         enum ndp_type type;
-        uint8_t flags; /* of an advertisement: enum ndp_flag */
+        uint8_t flags; /* For an advertisement, a mask of enum ndp_flag. */
         struct ip target;
-        bool has_mac; /* the link-layer address option that belongs to this type was there */
+        bool has_mac; /* The message has the link-layer address option for its type. */
         struct mac mac;
-        bool has_nonce; /* RFC 7527: tells one's own question, looped back, from a stranger's */
+        bool has_nonce; /* The nonce identifies a host's own probe if it is looped back (RFC 7527). */
         uint8_t nonce[6];
 };
 
-/* 0, or -EBADMSG: too short, another type or code, a broken option, a multicast target. */
+/* Decodes a message. Returns 0, or -EBADMSG if it is too short, or has another type or code, an invalid
+ * option, or a multicast target. */
 int ndp_decode(const void *message, size_t size, struct ndp *ret_ndp);
 
-/* ff02::1:ffXX:XXXX, where whoever has `ip` listens; and the Ethernet address of an IPv6 group. */
+/* Returns the solicited-node group ff02::1:ffXX:XXXX, on which the owner of `ip` listens. */
 struct ip ndp_solicited_node(const struct ip *ip);
+/* Returns the Ethernet address of an IPv6 multicast group. */
 struct mac ndp_group_mac(const struct ip *group);
 
-/* RFC 4861 7.2.6: unsolicited, overriding, to all nodes. `router` when we forward packets on this interface:
- * without the flag, hosts would strike us from their routers (7.2.5). Returns the destination. */
+/* Builds an unsolicited, overriding advertisement to all nodes (RFC 4861 7.2.6). Set `router` if this host
+ * forwards packets on the interface; otherwise neighbors would remove it from their router lists (7.2.5).
+ * Like the two functions below, it returns the destination address. */
 struct ip ndp_announcement(const struct ip *ip, struct mac own, bool router,
                            uint8_t packet[static NDP_PACKET_SIZE]);
-/* RFC 4862 5.4.2: from the unspecified address, so that no cache is touched; our MAC is the nonce. */
+/* Builds a duplicate address probe (RFC 4862 5.4.2). It is sent from the unspecified address, so it changes
+ * no neighbor cache. The nonce is the MAC address `own`. */
 struct ip ndp_probe(const struct ip *ip, struct mac own, uint8_t packet[static NDP_PACKET_SIZE]);
-/* Asks `neighbour` in the name of `ip`: it must note our MAC before it answers (RFC 4861 7.2.3). */
+/* Builds a solicitation for `neighbour` with `ip` as the source. The neighbor must record `own` as the MAC
+ * address of `ip` before it replies (RFC 4861 7.2.3). */
 struct ip ndp_question(const struct ip *neighbour, const struct ip *ip, struct mac own,
                        uint8_t packet[static NDP_PACKET_SIZE]);

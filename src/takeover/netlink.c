@@ -1,3 +1,5 @@
+/* Sends rtnetlink requests with libmnl: address changes, table dumps, and gateway and neighbor lookups. Both
+ * haven-core and the supervisor use this file. */
 #include "takeover/netlink.h"
 
 #include <arpa/inet.h>
@@ -11,9 +13,10 @@
 #include <string.h>
 #include <sys/socket.h>
 
-/* libmnl's advice: a dump's parts fit in 8 KiB or a page, whichever is less; larger is fewer calls. */
+/* According to libmnl, each part of a dump fits in 8 KiB or one page, whichever is smaller. A larger buffer
+ * saves system calls. */
 #define REPLY_SIZE 32768
-/* A table that changes while it is read is read again, so often. */
+/* The number of attempts to dump a table that changes while it is read. */
 #define DUMP_TRIES 5
 
 int netlink_open(struct netlink *n)
@@ -28,7 +31,8 @@ int netlink_open(struct netlink *n)
                 netlink_close(n);
                 return error;
         }
-        /* Best effort: old kernels send the whole request back, and filter dumps less. */
+        /* Errors are ignored. Without these options, old kernels echo the whole request and filter dumps
+         * less. */
         mnl_socket_setsockopt(n->socket, NETLINK_CAP_ACK, &on, sizeof(on));
         mnl_socket_setsockopt(n->socket, NETLINK_GET_STRICT_CHK, &on, sizeof(on));
         n->port = mnl_socket_get_portid(n->socket);
@@ -56,11 +60,12 @@ struct answer {
         mnl_cb_t on_message;
         void *user;
         bool over;
-        bool changed; /* the kernel's table changed while it was being read: some of it may be missing */
-        int error;    /* the kernel's, or on_message's */
+        bool changed; /* The table changed during the dump, so entries might be missing. */
+        int error;    /* The first error from the kernel or from `on_message`. */
 };
 
-/* The end of a dump carries what went wrong on the way. */
+/* Returns the error code in an NLMSG_ERROR or NLMSG_DONE message. The latter carries any error that occurred
+ * during the dump. */
 static int error_in(const struct nlmsghdr *message)
 {
         int error;
@@ -90,8 +95,8 @@ static void take_message(struct answer *answer, const struct nlmsghdr *message)
         }
 }
 
-/* Always to the end, whatever comes: while a dump is under way, the kernel refuses the next request for one.
- */
+/* The reply is read to its end even after `on_message` has failed, because the kernel refuses a new dump
+ * while one is in progress. */
 int netlink_run(struct netlink *n, const struct nlmsghdr *request, mnl_cb_t on_message, void *user)
 {
         struct answer answer = {.on_message = on_message, .user = user};
@@ -108,7 +113,8 @@ int netlink_run(struct netlink *n, const struct nlmsghdr *request, mnl_cb_t on_m
                 const struct nlmsghdr *message = (struct nlmsghdr *)reply;
                 for (int left = (int)size; mnl_nlmsg_ok(message, left);
                      message = mnl_nlmsg_next(message, &left))
-                        if (message->nlmsg_seq == request->nlmsg_seq) /* else of one that was given up */
+                        /* Skip replies to abandoned requests. */
+                        if (message->nlmsg_seq == request->nlmsg_seq)
                                 take_message(&answer, message);
         }
         return answer.error == 0 && answer.changed ? -EINTR : answer.error;
@@ -124,7 +130,7 @@ static void put_broadcast(struct nlmsghdr *request, const struct ip *ip, uint8_t
         uint32_t address;
 
         if (ip->family != AF_INET || prefix == 0 || prefix > 30)
-                return; /* a host or a pair has none (RFC 3021) */
+                return; /* A /31 or /32 network has no broadcast address (RFC 3021). */
         memcpy(&address, ip->bytes, sizeof(address));
         mnl_attr_put_u32(request, IFA_BROADCAST, address | htonl(UINT32_MAX >> prefix));
 }
@@ -144,8 +150,8 @@ int netlink_address_set(struct netlink *n, const struct netlink_address *a)
         struct ifaddrmsg *head = mnl_nlmsg_put_extra_header(request, sizeof(*head));
         struct ifa_cacheinfo lifetime = {.ifa_prefered = a->valid_s, .ifa_valid = a->valid_s};
 
-        /* deprecated (RFC 4862 5.5.4): else the kernel takes it for the source of whatever this machine
-         * begins; IPv4 prefers the address that was there first */
+        /* Mark an IPv6 address as deprecated (RFC 4862 5.5.4), so that the kernel does not choose it as the
+         * source of outgoing connections. IPv4 prefers the oldest address instead (own.c). */
         if (a->ip.family == AF_INET6)
                 lifetime.ifa_prefered = 0;
         head->ifa_family = (uint8_t)a->ip.family;
@@ -229,7 +235,7 @@ int netlink_dump(struct netlink *n, uint16_t type, mnl_cb_t on_message, void *us
         }
         if (error == -EINTR) {
                 error = -EAGAIN;
-                from = 0; /* what one reading lacks, another has */
+                from = 0; /* Use all attempts, because one can have an entry that another lacks. */
         }
         for (size_t at = from; (error == 0 || error == -EAGAIN) && at < kept.size;) {
                 const struct nlmsghdr *message = (const struct nlmsghdr *)(kept.bytes + at);
@@ -267,8 +273,8 @@ int netlink_gateway(struct netlink *n, sa_family_t family, unsigned ifindex, str
         struct rtmsg *head = mnl_nlmsg_put_extra_header(request, sizeof(*head));
         struct ip gateway = {0}, far;
 
-        /* Looking up one far address is a single step even where a full internet table, of which a dump would
-         * take seconds, is loaded. It is a root name server's; nothing is sent to it. */
+        /* Look up the route to one remote address instead of dumping the table, which would take seconds with
+         * a full Internet table. The address belongs to a root name server, but nothing is sent to it. */
         int r = ip_parse(family == AF_INET6 ? "2001:503:ba3e::2:30" : "198.41.0.4", &far);
         assert(r == 0);
         head->rtm_family = (uint8_t)family;
@@ -288,7 +294,7 @@ struct neighbour_list {
         unsigned ifindex;
         struct ip *list;
         size_t n, max;
-        size_t fresh; /* the first so many answered lately */
+        size_t fresh; /* The number of leading entries that were recently reachable. */
 };
 
 static void neighbour_put(struct neighbour_list *known, const struct ip *ip, bool fresh)
@@ -336,7 +342,7 @@ size_t netlink_neighbours(struct netlink *n, sa_family_t family, unsigned ifinde
 
         head->ndm_family = (uint8_t)family;
         mnl_attr_put_u32(request, NDA_IFINDEX, ifindex);
-        /* A broken dump leaves a shorter list: there are then fewer to ask. */
+        /* Errors are ignored, because they only shorten the list. */
         netlink_run(n, request, on_neighbour, &known);
         return known.n;
 }

@@ -1,17 +1,20 @@
-/* netlink_route.c - routes and rules, each known as ours by its protocol. */
+/* Adds and removes routes and policy rules through rtnetlink. All of them are tagged with haven's protocol
+ * number. */
 
 #include "takeover/netlink.h"
 
 #include <linux/fib_rules.h>
 #include <linux/rtnetlink.h>
 
-/* Free in /etc/iproute2/rt_protos of Debian, and in the kernel's own list. */
+/* This number is unused in Debian's /etc/iproute2/rt_protos and in the kernel's own list. */
 #define PROTOCOL_HAVEN 94
 
-/* IPv6 makes one way of several gateways whose metric is the same; no other has the first one by itself. */
+/* The metric for an IPv6 route that specifies none. IPv6 merges routes with the same metric into one
+ * multipath route, and no other route gets this metric by default. */
 #define METRIC_FIRST_IPV6 1
 
-/* Before the main table's, at 32766. Without a priority of its own the kernel takes the same rule twice. */
+/* The rule must precede that of the main table (32766). Without an explicit priority, the kernel would accept
+ * the same rule twice. */
 #define RULE_PRIORITY 32000
 
 static void put_ip(struct nlmsghdr *request, uint16_t attribute, const struct ip *ip)

@@ -1,9 +1,9 @@
-/* own.c - what this machine begins comes from its own address, not from a floating one.
+/* Ensures that outgoing connections use the node's own address as their source, not a virtual IP.
  *
- * IPv6 has a word for that (a deprecated address), IPv4 has none: Linux takes the first address of a network,
- * and each network's route names the address that brought it. So a floating one stands behind the machine's
- * own of the same network, also when that comes later, and brings no route where the machine's own network is
- * the wider one. */
+ * For IPv6, it is enough to mark the virtual IP as deprecated. IPv4 has no such flag: Linux uses the first
+ * address of a network, and the route to a network names the address that added it. A virtual IP is therefore
+ * kept behind the node's own address of the same network, even if that address is added later. The virtual IP
+ * also adds no route if the node's own network is wider. */
 
 #include "takeover/address.h"
 
@@ -12,11 +12,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Between two moves, lest two programs that both want to be the last chase each other. */
+/* The minimum time between two reorderings, so that two programs that both want their address to be last do
+ * not loop. */
 #define MOVE_PAUSE span_s(2)
 
-/* The machine's own addresses, copied from the tables when these have changed: mostly a handful, among
- * perhaps thousands that float. */
+/* Returns the node's own addresses from a cache, which is rebuilt when the tables change. There are usually
+ * only a few of them, among possibly thousands of virtual IPs. */
 static const struct local_address *own_addresses(struct takeover *t, size_t *ret_count)
 {
         struct interfaces *all = &t->interfaces;
@@ -77,7 +78,8 @@ bool own_brings_route(const struct address *a)
         return false;
 }
 
-/* Whether some address of the machine's own came after the floating one, and none before. */
+/* Returns true if one of the node's own addresses in the network was added after the virtual IP, and none
+ * before it. */
 static bool is_first(const struct address *a, const struct local_address *here)
 {
         size_t count;
@@ -99,7 +101,7 @@ void own_first(struct address *a)
         const struct local_address *here = interfaces_find(&a->takeover->interfaces, a->ifindex, &a->ip);
         instant now = instant_now(), next = instant_add(a->moved_at, MOVE_PAUSE);
 
-        /* without promotion, removing the first address would take the machine's own along */
+        /* Without promote_secondaries, removing the first address would also remove the node's own. */
         if (!here || a->ip.family != AF_INET || !a->promotes || lease_over(a, now) ||
             (!is_first(a, here) && here->no_route == own_brings_route(a)))
                 return;
@@ -114,7 +116,7 @@ void own_first(struct address *a)
                 interfaces_note(&a->takeover->interfaces, &gone, false);
         if (r == 0)
                 r = lease_write(a, now);
-        if (r < 0) /* the watch tells, and it is restored */
+        if (r < 0) /* If the address is now missing, watch.c notices and it is restored. */
                 log_warning(
                         "%s: cannot reorder the addresses of this interface so that the node's own address comes before the virtual IP: %s; outgoing connections might use the virtual IP as their source address",
                         a->device, strerror(-r));

@@ -1,4 +1,5 @@
-/* place.c - where an address lives: its interface, carrier, and what others do to them. */
+/* Selects the interface of a virtual IP, and reacts to changes of that interface, its carrier and its
+ * addresses. */
 
 #include "takeover/address.h"
 
@@ -19,15 +20,16 @@ static const struct link *choose(const struct address *a)
         return interfaces_covering(all, &a->ip, takeover_floats, a->takeover);
 }
 
-/* When a network's first IPv4 address goes, Linux removes all others of it, unless told otherwise: a released
- * or expired floating address that came before the host's own would take that along. True: it is told. */
+/* Enables promote_secondaries on the interface, and returns true if it is in effect. Without it, Linux
+ * removes all IPv4 addresses of a network together with the first one. Removing a virtual IP that was added
+ * before the node's own address would then remove that address too. */
 static bool promote_secondaries(const struct link *link)
 {
         char path[64 + IFNAMSIZ], value = '0';
 
         snprintf(path, sizeof(path), "/proc/sys/net/ipv4/conf/%s/promote_secondaries", link->name);
         int fd = open(path, O_RDWR | O_CLOEXEC);
-        if (fd == -1) /* a read-only /proc: systemd has set it for all interfaces anyway */
+        if (fd == -1) /* /proc can be read-only; systemd enables the setting for all interfaces anyway. */
                 fd = open(path, O_RDONLY | O_CLOEXEC);
         if (fd == -1)
                 return false;
@@ -41,7 +43,7 @@ static bool promote_secondaries(const struct link *link)
         return value != '0';
 }
 
-/* A thousand addresses may come to one interface together. */
+/* How long the setting is cached, because a thousand addresses can be added to one interface at once. */
 #define PROMOTION_FRESH span_ms(100)
 
 static bool promotes(struct takeover *t, const struct link *link)
@@ -72,7 +74,7 @@ static void note_link(struct address *a, const struct link *link)
         if (a->wire && moved)
                 wire_set_own_mac(a->wire, link->mac);
         if (moved && address_is_held(a))
-                address_announce(a); /* the neighbours know a MAC that is no longer ours */
+                address_announce(a); /* The neighbors have cached the old MAC address. */
 }
 
 static void enter(struct address *a, const struct link *link)
@@ -121,7 +123,7 @@ static void set_carrier(struct address *a, const struct link *link)
                 else
                         announce_stop(a);
         }
-        if (a->state == ADDRESS_PROBING && !carrier) { /* the silence that follows is no answer */
+        if (a->state == ADDRESS_PROBING && !carrier) { /* A probe is meaningless without a carrier. */
                 a->probe_early = false;
                 address_gone(a, a->taking ? ADDRESS_WAITING : ADDRESS_ABSENT, "not assigned");
         }
@@ -131,7 +133,8 @@ static void set_carrier(struct address *a, const struct link *link)
                 address_emit(a, ADDRESS_EV_CARRIER_LOST, "%s", a->carrier_text);
 }
 
-/* While it is not in use, it follows the configuration's name or network wherever they go. */
+/* Selects the interface again for an address that is not in use, so that it follows the configured name or
+ * network. Then continues a pending address_take(). */
 static void settle(struct address *a)
 {
         const struct link *link = choose(a);
@@ -158,8 +161,8 @@ static void settle(struct address *a)
                 take_go_on(a);
 }
 
-/* Held, it is taken again when its interface is back. Nobody is asked then: the lease has gone on, or there
- * is no taking. */
+/* Handles the disappearance of the interface. A held address is added again when the interface returns. That
+ * needs no probe, because the address is added only if the lease has been renewed continuously. */
 static void vanished(struct address *a)
 {
         if (address_is_held(a) && !a->lapsed) {

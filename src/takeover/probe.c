@@ -1,9 +1,10 @@
-/* probe.c - asking the network, before taking an address, whether somebody else answers for it.
+/* The duplicate address probe, which checks whether another host answers for a virtual IP before this node
+ * adds it.
  *
- * RFC 5227 2.1.1 waits for seconds, because it must also find slow radio links. A floating address lives on a
- * LAN, where a station that holds it answers in less than 1 ms; so the same questions are put within 20 ms,
- * and all is decided after 40 ms: room for a busy owner, and three packets must be lost for a wrong verdict.
- */
+ * RFC 5227 2.1.1 waits for seconds, because it must also work on slow radio links. A virtual IP is on a LAN,
+ * where a host that has the address replies in less than 1 ms. This probe therefore sends its three requests
+ * within 20 ms, and decides after 40 ms. That leaves time for a busy owner, and the result is wrong only if
+ * three packets are lost. */
 
 #include "takeover/address.h"
 
@@ -13,10 +14,11 @@
 
 #define PROBE_COUNT   3
 #define PROBE_GAP_MS  10
-#define PROBE_WAIT_MS 20 /* after the last one */
+#define PROBE_WAIT_MS 20 /* The wait after the last request. */
 
-/* Where haven died with all its processes, or stands still with them, the kernel there answers until the
- * lifetime that it was told is over, about a second: no reason to give up, and none to be late. */
+/* How long to keep probing while another host replies. If all of haven's processes on the old owner have died
+ * or hang, its kernel keeps replying until the address lifetime expires, about a second later. The probe must
+ * neither give up before then nor add much delay. */
 #define PROBE_PATIENCE span_ms(2500)
 #define PROBE_AGAIN    span_ms(100)
 
@@ -54,7 +56,7 @@ void probe_step(struct address *a, instant now)
                 return;
         }
         address_due(a, DUE_PROBE, INSTANT_NEVER);
-        /* Where we did not run for a while, the answer waits behind the timer that would do without it. */
+        /* If this process was stalled, a reply might be waiting in the socket, so read it before deciding. */
         wire_hear(a->wire);
         if (a->freed || a->state != ADDRESS_PROBING || a->probes_sent == 0)
                 return;
@@ -65,7 +67,7 @@ void probe_step(struct address *a, instant now)
                              "not assigned to this node; a check found no other host using the address");
         } else if (a->probe_error == -ENETDOWN || a->probe_error == -ENXIO || a->probe_error == -ENODEV)
                 take_wait(a, now, "not assigned: the interface is down");
-        else if (a->probe_error < 0) /* a question not put is not a no */
+        else if (a->probe_error < 0) /* An unsent probe does not show that the address is free. */
                 address_refuse(a, ADDRESS_ABSENT, "cannot check on %s for a duplicate IP address: %s",
                                a->device, strerror(-a->probe_error));
         else
@@ -78,7 +80,7 @@ void probe_heard(struct address *a, const struct heard *heard)
         instant now = instant_now();
         const char *who = heard->has_mac ? mac_format(heard->mac, mac) : "a host with an unknown MAC address";
 
-        /* Two ask at once: the lower one may have it, else neither would. */
+        /* If two hosts probe at once, the lower MAC address wins. Otherwise both would back off. */
         if (heard->kind == HEARD_PROBE && heard->has_mac && mac_before(a->mac, heard->mac))
                 return;
         snprintf(text, sizeof(text), "duplicate IP address: %s on %s is %s by %s", ip_format(&a->ip, ip),
@@ -100,7 +102,8 @@ void probe_heard(struct address *a, const struct heard *heard)
         address_refuse(a, ADDRESS_FOREIGN, "%s; not assigned", text);
 }
 
-/* The network may have changed since; a taking that was prepared is at hand within this. */
+/* How long the result of an early probe is valid. The network can change, and the expected address_take()
+ * comes within this time. */
 #define PROBE_FRESH span_s(2)
 
 bool probe_is_answered(const struct address *a, instant now)

@@ -1,4 +1,5 @@
-/* A file of its own: the supervisor takes it from the archive, and with it no event loop. */
+/* Removes addresses from the kernel. This is a separate file so that the supervisor can link it from the
+ * static library without pulling in the event loop. */
 #include "takeover/remove.h"
 
 #include <errno.h>
@@ -22,7 +23,7 @@ static int remove_everywhere(struct removal *r, const struct ip *ip, uint8_t pre
                                      ? netlink_address_remove(&r->requests, ip, prefix, a->ifindex)
                                      : 0;
                 if (failed < 0 && !is_absent(failed))
-                        error = failed; /* go on: what can be removed shall be */
+                        error = failed; /* Continue with the other interfaces. */
         }
         return error;
 }
@@ -34,7 +35,8 @@ int removal_do(struct removal *r, const struct ip *ip, uint8_t prefix, unsigned 
         if (error < 0)
                 return error;
         error = ifindex ? netlink_address_remove(&r->requests, ip, prefix, ifindex) : -ENODEV;
-        /* the interface may be another since: a bridge made anew, a driver loaded again */
+        /* The interface index can have changed, for example if a bridge was recreated or a driver
+         * reloaded. */
         return is_absent(error) ? remove_everywhere(r, ip, prefix) : error;
 }
 

@@ -1,21 +1,24 @@
-/* remove.h - addresses out of the kernel, without a loop: for the supervisor, and for clearing up at start.
+/* Removes addresses from the kernel without an event loop, for the supervisor and for the cleanup at
+ * startup.
  *
- * One `struct removal` serves for all that go in one go. Who has the choice removes those first that came last: when the
- * first IPv4 address of a network goes, the kernel sets up all others of it anew. */
+ * One `struct removal` serves a whole batch of addresses. If possible, remove the addresses in reverse order
+ * of their addition. When the first IPv4 address of a network is removed, the kernel has to set up all the
+ * others again. */
 #pragma once
 
 #include "takeover/interfaces.h"
 #include "takeover/netlink.h"
 
-/* All zero to begin with. */
+/* Initialize this struct with zeros. */
 struct removal {
         struct netlink requests;
-        struct interfaces all; /* read when the first address is not where it was expected */
+        struct interfaces all; /* Read once, when an address is not on the expected interface. */
         bool read;
         int read_error;
 };
 
-/* Removes the address from the interface (0, or it is not there: from every interface that has it). 0 also if it was not
- * there; else the kernel's negative errno. */
+/* Removes the address from the interface. If `ifindex` is 0 or that interface does not have the address,
+ * removes it from every interface that has it. Returns 0, even if the address did not exist, or a negative
+ * errno. */
 int removal_do(struct removal *r, const struct ip *ip, uint8_t prefix, unsigned ifindex);
 void removal_end(struct removal *r);

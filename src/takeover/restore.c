@@ -1,17 +1,18 @@
-/* restore.c - what others remove is put back, until it is a fight. */
+/* Restores a held virtual IP that other software has removed, unless that happens too often. */
 
 #include "takeover/address.h"
 
 #include <stdio.h>
 #include <string.h>
 
-/* More often than so many times in so long, and it is a fight with the interface manager that we would lose
- * slowly: another node without one is the better place. */
+/* More than LIMIT removals within WINDOW_S seconds indicate a network manager that will keep removing the
+ * address. The group is then better off on another node. */
 #define LIMIT    RESTORE_LIMIT
 #define WINDOW_S 60
 
-/* `ip addr flush`, and so each restart of a network, removes until nothing is left. Whatever comes within the
- * first of these is one removal, and from the second time on it is given the other. */
+/* `ip addr flush`, and thus every network restart, repeats its removals until no address is left. All
+ * removals within BURST therefore count as one. From the second of them on, the address is restored only
+ * after PAUSE, so that the flush can finish. */
 #define BURST span_s(1)
 #define PAUSE span_ms(50)
 
@@ -21,7 +22,7 @@ static void lost(struct address *a, const char *why)
         address_emit(a, ADDRESS_EV_LOST, "%s", why);
 }
 
-/* False when it cannot be done, and the owner knows. */
+/* Adds the address again. On failure, reports ADDRESS_EV_LOST and returns false. */
 static bool put_back(struct address *a, instant now)
 {
         char why[ADDRESS_TEXT];
@@ -34,7 +35,7 @@ static bool put_back(struct address *a, instant now)
                 return false;
         }
         if (a->wire && a->carrier)
-                wire_announce(a->wire); /* somebody may have asked in between and heard nothing */
+                wire_announce(a->wire); /* A neighbor's request might have gone unanswered meanwhile. */
         return true;
 }
 

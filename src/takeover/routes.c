@@ -1,9 +1,9 @@
-/* routes.c - the ways that go with an address.
+/* Adds and removes the routes and the policy rule that belong to a virtual IP.
  *
- * Others take routes away (a restart of the network, an interface that was down), and say so only among all
- * routes of the machine, of which there may be a million. So ours are simply set again with each new lifetime
- * of the address: what is there stays as it is. Whatever outlives this process matches nothing, since the
- * address is its source. */
+ * Routes can disappear, for example when the network is restarted or an interface goes down. Noticing that
+ * would require monitoring all routes of the machine, of which there can be a million. The routes are
+ * therefore simply added again with each lifetime update of the address, which leaves existing ones
+ * unchanged. Routes that outlive this process match no traffic, because their source is the virtual IP. */
 
 #include "takeover/address.h"
 
@@ -33,7 +33,8 @@ static const char *error_text(int error)
         }
 }
 
-/* The owner hears of it in a turn of its own: whoever sets them is in the middle of something. */
+/* Records the result of adding the routes. A change is reported in a later loop iteration, because the caller
+ * is in the middle of an operation. */
 static void note(struct address *a, int error, const char *what)
 {
         if (error == a->route_error)
@@ -69,7 +70,7 @@ void routes_write(struct address *a, uint32_t valid_s)
                         snprintf(what, sizeof(what), "the route \"%s\"", route_format(&a->route[i], text));
                 }
         }
-        /* the rule last: a table without its routes leads nowhere */
+        /* Add the rule last, because the table is useless without its routes. */
         int r = a->table ? netlink_rule_add(requests, &a->ip, a->table) : 0;
         if (r < 0 && r != -EEXIST && error == 0) {
                 error = r;

@@ -1,3 +1,4 @@
+/* Opens the sockets for ARP and neighbor discovery, and decodes the packets that arrive on them. */
 #include "takeover/said.h"
 
 #include "takeover/filter.h"
@@ -11,9 +12,9 @@
 #include <unistd.h>
 
 #define ARP_ROOM 64
-/* Larger than any neighbour message we understand; longer ones are cut and then refused. */
+/* Larger than any supported neighbor message. Longer ones are truncated and then rejected. */
 #define NDP_ROOM 512
-/* The answers for thousands of addresses. */
+/* The receive buffer size, enough for the replies for thousands of addresses. */
 #define BUFFER (4 << 20)
 
 static int bind_arp(int fd, unsigned ifindex)
@@ -22,7 +23,8 @@ static int bind_arp(int fd, unsigned ifindex)
                 .sll_family = AF_PACKET, .sll_protocol = htons(ETH_P_ARP), .sll_ifindex = (int)ifindex};
         const int on = 1;
 
-        /* what we say for a thousand addresses would leave the answers no room; receive_arp() passes it by where this is unknown */
+        /* This node's own packets for a thousand addresses would fill the buffer and crowd out the replies.
+         * On kernels without this option, receive_arp() skips them. */
         setsockopt(fd, SOL_PACKET, PACKET_IGNORE_OUTGOING, &on, sizeof(on));
         return bind(fd, (struct sockaddr *)&here, sizeof(here)) == -1 ? -errno : 0;
 }
@@ -43,8 +45,8 @@ static int bind_ndp(int fd, unsigned ifindex)
         return 0;
 }
 
-/* For IPv6 a raw socket and not a packet socket: it sees ICMPv6 alone, where the latter would run its filter on all
- * IPv6 traffic of the machine. */
+/* IPv6 uses a raw socket, which sees only ICMPv6. A packet socket would run its filter on all IPv6 traffic of
+ * the machine. */
 int said_open(sa_family_t family, unsigned ifindex)
 {
         const struct filter_set none = {0};

@@ -1,21 +1,25 @@
-/* said.h - a socket that hears ARP or neighbour discovery on one interface, and what it delivers. */
+/* A socket that receives the ARP or neighbor discovery packets of one interface, and the decoded form of
+ * those packets. */
 #pragma once
 
 #include "takeover/arp.h"
 #include "takeover/ndp.h"
 
 struct said {
-        /* The addresses of which it may say something: whose it claims to be, or whom it is about; and to whom it goes. */
+        /* `of` is the address that the packet claims or is about: the ARP sender or the IPv6 target. `to` is
+         * the ARP target or the IPv6 destination. */
         struct ip of, to;
-        /* IPv4 */
+        /* For IPv4 only. */
         struct arp arp;
-        bool to_us; /* the frame was addressed to our MAC, not broadcast */
-        /* IPv6 */
+        bool to_us; /* The frame was sent to this node's MAC address, not broadcast. */
+        /* For IPv6 only. */
         struct ndp ndp;
         struct ip source;
 };
 
-/* Deaf until it gets another filter (filter.h). A descriptor that does not block, or a negative errno. */
+/* Returns a non-blocking socket, or a negative errno. The socket receives nothing until the caller attaches
+ * another filter (filter.h). */
 int said_open(sa_family_t family, unsigned ifindex);
-/* One packet. 1: it is in *ret_said; 0: it means nothing; a negative errno, -EAGAIN when none is there. */
+/* Receives one packet. Returns 1 if it was stored in `*ret_said`, 0 if it is invalid or irrelevant, or a
+ * negative errno. -EAGAIN means that no packet is waiting. */
 int said_receive(int fd, sa_family_t family, struct said *ret_said);

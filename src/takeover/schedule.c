@@ -1,3 +1,4 @@
+/* The times of the announcements of a virtual IP, for announce.c. */
 #include "takeover/schedule.h"
 
 static const int64_t offset_ms[SCHEDULE_STEPS] = {0, 20, 100, 300, 1000, 2000, 4000, 8000};

@@ -1,15 +1,15 @@
-/* schedule.h - when an address is announced, counted from its taking. Pure. */
+/* The schedule on which a virtual IP is announced after it has been added. */
 #pragma once
 
 #include "base/instant.h"
 
-/* The first is out before anybody waits; the next two repair the loss of single packets; those at seconds
- * reach neighbours whose switch port was not forwarding yet, or who ignore a second change within a second
- * (Linux' neigh/locktime). These are always sent. */
+/* The number of announcements that are always sent. The first is sent immediately, and the next two make up
+ * for single lost packets. The later ones reach neighbors whose switch port was not forwarding yet, or that
+ * ignore a second change within one second (neigh/locktime in Linux). */
 #define SCHEDULE_STEPS 8
 
-/* After them, as long as no neighbour has proven that it sends to us. */
+/* The interval of further announcements, which continue until the address is verified. */
 #define SCHEDULE_LATER_S 30
 
-/* From the taking to announcement number `step`, counted from 0. */
+/* Returns the time from adding the address to announcement number `step`, counted from 0. */
 span schedule_offset(unsigned step);

@@ -1,3 +1,4 @@
+/* Sends the requests of the periodic network checks (survey.c, conflict.c), and records which hosts reply. */
 #include "takeover/segment.h"
 
 #include "takeover/address.h"
@@ -7,7 +8,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* While a thousand addresses are verified, the gateway's replies to them arrive here too. */
+/* The packet limit for one segment_receive(). It is high because, while a thousand addresses are being
+ * verified, the gateway's replies for them arrive here too. */
 #define RECEIVE_MAX 2048
 
 struct segment *segment_get(struct segment **list, unsigned ifindex, sa_family_t family)
@@ -61,7 +63,7 @@ bool segment_add(struct segment *s, const struct ip *ip, bool anonymous)
         return true;
 }
 
-/* The node's own address on the interface, preferably in the network of `target`, or NULL. */
+/* Returns the node's own address on the interface, preferably in the network of `target`, or NULL. */
 static const struct local_address *source_for(const struct segment *s, struct takeover *t,
                                               const struct ip *target)
 {
@@ -81,7 +83,7 @@ static const struct local_address *source_for(const struct segment *s, struct ta
         return other;
 }
 
-/* A request that cannot be queued counts as lost, like one that the network drops. */
+/* Sends one request. A request that cannot be queued counts as lost, like one that the network drops. */
 static void send_query(const struct segment *s, struct takeover *t, struct mac own, const struct query *q)
 {
         const struct local_address *source = source_for(s, t, &q->ip);
@@ -130,7 +132,7 @@ static void record_reply(struct segment *s, const struct takeover *t, const stru
         if (!q || (ipv4 ? said->arp.operation != ARP_REPLY : said->ndp.type != NDP_ADVERTISEMENT))
                 return;
         if (has_mac && interfaces_own_mac(&t->interfaces, mac))
-                return; /* another interface of this node on the same network */
+                return; /* The reply is from another interface of this node on the same network. */
         q->answered = true;
         for (size_t i = 0; has_mac && i < q->mac_count; i++)
                 has_mac = !mac_equal(q->mac[i], mac);

@@ -1,7 +1,8 @@
-/* segment.h - sends ARP requests or neighbor solicitations on one interface in rounds, and collects the replies.
+/* Sends ARP requests or neighbor solicitations on one interface in rounds, and collects the replies.
  *
- * The requests carry the node's own address, so they change no neighbor's entry for a virtual IP. The socket is not polled:
- * replies wait in its buffer until segment_receive(), so a round costs no wake-up and a delayed process loses no reply. */
+ * The requests carry the node's own address, so they change no neighbor's entry for a virtual IP. The socket
+ * is not polled: replies wait in its buffer until segment_receive(), so a round costs no wakeup and a delayed
+ * process loses no reply. */
 #pragma once
 
 #include "base/instant.h"
@@ -14,32 +15,35 @@ struct takeover;
 
 struct query {
         struct ip ip;
-        bool anonymous; /* may be sent without a source address, which other hosts take for duplicate address detection */
+        /* The request may be sent without a source address, which other hosts take for duplicate address
+         * detection. */
+        bool anonymous;
         bool answered;
         size_t mac_count;
-        struct mac mac[QUERY_MACS]; /* of the hosts that replied */
+        struct mac mac[QUERY_MACS]; /* The MAC addresses of the hosts that replied. */
 };
 
 struct segment {
         struct segment *next;
         unsigned ifindex;
         sa_family_t family;
-        int fd;    /* -1: not open */
-        int error; /* why the requests of this round could not be sent, or 0 */
+        int fd;    /* -1 if the socket is not open. */
+        int error; /* The error that kept this round's requests from being sent, or 0. */
         bool listening, used;
-        struct ip gateway; /* of the default route; no family: none */
+        struct ip gateway; /* The gateway of the default route; the family is 0 if there is none. */
         instant gateway_due;
         size_t count;
         struct query query[FILTER_MOST];
 };
 
-/* Finds or creates the segment. NULL: out of memory. */
+/* Finds or creates the segment. Returns NULL if memory runs out. */
 struct segment *segment_get(struct segment **list, unsigned ifindex, sa_family_t family);
 /* Frees the segments that are not marked as used, and clears the mark of the others. */
 void segment_sweep(struct segment **list);
-/* Adds a request to the next round, which begins when `count` is set to 0. False: the round is full. */
+/* Adds a request to the next round, which begins when `count` is set to 0. Returns false if the round is
+ * full. */
 bool segment_add(struct segment *s, const struct ip *ip, bool anonymous);
 void segment_send(struct segment *s, struct takeover *t);
 void segment_receive(struct segment *s, const struct takeover *t);
-/* The request of this round for the address, or NULL. */
+/* Returns this round's request for the address, or NULL. */
 struct query *segment_query(struct segment *s, const struct ip *ip);

@@ -1,8 +1,9 @@
-/* share.c - how much of the loop's time addresses get.
+/* Limits the share of the event loop's time that virtual IPs get.
  *
- * A thousand of them have something to do at once. The core has real-time priority: as long as it does not sleep, no heartbeat
- * leaves it, and on its processor neither a vote reaches the disk nor a client its service. So they work in spells, those that
- * come or go before all others, and wait in a queue in between. */
+ * A thousand addresses can have work to do at once. haven-core has real-time priority, and while it is busy
+ * it sends no heartbeats. Nothing else runs on its CPU either, such as the thread that saves a vote to disk,
+ * or a service. The addresses therefore work in short time slices, and wait in a queue in between. Urgent
+ * work, which adds or keeps an address, comes first. */
 
 #include "takeover/address.h"
 
@@ -19,10 +20,10 @@ TAILQ_HEAD(share_queue, address);
 struct share {
         uv_prepare_t turn;
         uv_timer_t rest;
-        int handles;         /* not closed yet */
-        instant works_since; /* in this turn; LONG_AGO: not yet */
-        instant pressed_at;  /* when something urgent last had to wait */
-        instant rests_until; /* after a spell of that */
+        int handles;         /* The number of handles that are not closed yet. */
+        instant works_since; /* When work began in this loop iteration, or INSTANT_LONG_AGO. */
+        instant pressed_at;  /* When urgent work last had to wait. */
+        instant rests_until; /* The end of the pause after a full slice of urgent work. */
         struct share_queue urgent, other;
 };
 
@@ -96,7 +97,7 @@ void share_work(struct address *a, bool urgent)
         TAILQ_INSERT_TAIL(queue, a, queued);
 }
 
-/* All is done for this turn, and the loop is about to wait: a rest counts from here. */
+/* Runs when the loop has finished an iteration and is about to wait. A pause is measured from this point. */
 static void on_turn(uv_prepare_t *turn)
 {
         struct share *s = turn->data;

@@ -1,4 +1,4 @@
-/* survey.c - whether the gateways and `verify` hosts of the virtual IPs reply to this node. */
+/* Checks periodically whether the gateways and `verify` hosts of the virtual IPs reply to this node. */
 #include "takeover/survey.h"
 
 #include "base/text.h"
@@ -6,9 +6,9 @@
 
 #include <stdlib.h>
 
-#define ROUND           span_ms(900) /* a little less than the caller's period */
+#define ROUND           span_ms(900) /* A little less than the caller's period. */
 #define PROBE_INTERVAL  span_s(10)
-#define MISSES_TO_DOUBT 3 /* after this many, an address no longer counts as verified */
+#define MISSES_TO_DOUBT 3 /* After this many missing replies, an address no longer counts as verified. */
 
 static struct neighbor *find_neighbor(const struct takeover *t, unsigned ifindex, const struct ip *ip)
 {
@@ -24,7 +24,8 @@ const struct neighbor *survey_neighbor(const struct address *a, const struct ip 
         return find_neighbor(a->takeover, a->ifindex, ip);
 }
 
-/* Records that the address depends on the host. NULL: the host is not probed. */
+/* Records that the address depends on the host `ip`, and returns its entry. Returns NULL if the host is not
+ * probed. */
 static struct neighbor *depend_on(struct address *a, struct segment *s, const struct ip *ip)
 {
         struct takeover *t = a->takeover;
@@ -54,7 +55,8 @@ static void refresh_gateway(struct takeover *t, struct segment *s, instant now)
                 return;
         const struct neighbor *before = find_neighbor(t, s->ifindex, &s->gateway);
         s->gateway_due = instant_add(now, PROBE_INTERVAL);
-        /* A node that is cut off loses a default route from DHCP or a router advertisement. That is no recovery. */
+        /* Keep the gateway of a node that is cut off. Such a node loses a default route from DHCP or a router
+         * advertisement, and that must not look like a recovery. */
         if (netlink_gateway(&t->requests, s->family, s->ifindex, &s->gateway) < 0 &&
             !(before && before->cut_off))
                 s->gateway.family = 0;
@@ -142,7 +144,7 @@ struct neighbor *survey_collect(struct takeover *t, instant now)
         return survey->neighbors;
 }
 
-/* The neighbor whose loss cuts the node off from the clients of the address, or NULL. */
+/* Returns the neighbor whose loss cuts the node off from the clients of the address, or NULL. */
 static const struct neighbor *lost_neighbor(const struct address *a)
 {
         if (a->gateway)
@@ -194,7 +196,7 @@ static void review_verification(struct address *a)
                 a->replied_count = 0;
         }
         if (a->awaits_neighbor && !silent && a->state == ADDRESS_HELD)
-                address_announce(a); /* the neighbor may have missed the announcements */
+                address_announce(a); /* The neighbor might have missed the announcements. */
         a->awaits_neighbor = silent != NULL;
         if (a->state == ADDRESS_VERIFIED && oldest.us != INSTANT_NEVER.us)
                 a->verified_at = instant_max(a->verified_at, oldest);

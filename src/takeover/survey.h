@@ -1,8 +1,9 @@
-/* survey.h - periodic checks of the networks of the virtual IPs, on active and standby nodes alike.
+/* Periodic checks of the networks of the virtual IPs, on active and standby nodes alike.
  *
- * Each gateway and each `verify` host is probed once per interface, however many addresses depend on it. Each address is
- * checked for replies from a host other than the active node. The survey has no timer. At least once a second, the caller
- * sets the role of each address, calls survey_collect(), evaluates the neighbors, and calls survey_ask(). */
+ * Each gateway and each `verify` host is probed once per interface, however many addresses depend on it. Each
+ * address is checked for replies from a host other than the active node. The survey has no timer. At least
+ * once a second, the caller sets the role of each address, calls survey_collect(), evaluates the neighbors,
+ * and calls survey_ask(). */
 #pragma once
 
 #include "takeover/takeover.h"
@@ -16,21 +17,22 @@ struct neighbor {
         struct segment *segment;
         struct ip ip;
         char device[TAKEOVER_NAME];
-        uint64_t groups; /* that have an address which depends on it */
+        uint64_t groups; /* A mask of the groups with an address that depends on this host. */
         bool is_gateway;
-        bool is_essential; /* the gateway or, without one, a `verify` host while none of them replies */
-        bool serves;       /* this node holds an address that depends on it */
-        bool awaited;      /* such an address is not verified yet */
+        /* The host is the gateway or, without one, a `verify` host while none of them replies. */
+        bool is_essential;
+        bool serves;  /* This node holds an address that depends on the host. */
+        bool awaited; /* Such an address is not verified yet. */
 
         bool asked;
-        bool missed;              /* the latest survey_collect() has counted a missing reply */
-        unsigned misses, replies; /* in a row */
-        int error;                /* why it could not be probed, or 0 */
-        instant answered;         /* INSTANT_LONG_AGO: never */
+        bool missed;              /* The latest survey_collect() has counted a missing reply. */
+        unsigned misses, replies; /* The numbers of consecutive missing and received replies. */
+        int error;                /* The error that kept the host from being probed, or 0. */
+        instant answered;         /* When the last answered request was sent; INSTANT_LONG_AGO if never. */
 
-        /* Set by the caller. */
-        bool urgent;  /* probe it in every round */
-        bool cut_off; /* this node does not reach it, but another node does */
+        /* The caller sets the remaining fields. */
+        bool urgent;  /* Probe the host in every round. */
+        bool cut_off; /* This node does not reach the host, but another node does. */
         uint8_t evidence[SURVEY_NODES_MAX];
 };
 
@@ -38,16 +40,17 @@ struct neighbor {
 enum address_holder { HOLDER_UNKNOWN, HOLDER_NOBODY, HOLDER_SELF, HOLDER_PEER };
 
 struct address_role {
-        uint64_t group; /* one bit; 0: the group does not run on this node, and the address is not surveyed */
+        /* The group's bit; 0 if the group cannot run on this node, and the address is not surveyed. */
+        uint64_t group;
         enum address_holder holder;
-        struct ip peer; /* HOLDER_PEER: the active node's own address on this network */
+        struct ip peer; /* For HOLDER_PEER, the active node's own address on this network. */
 };
 
 /* Each member is the cause of a problem, or "". */
 struct address_findings {
-        char conflict[SURVEY_TEXT];   /* another host replies for the address */
-        char unverified[SURVEY_TEXT]; /* a required neighbor is reachable, but ignores the address */
-        char off_subnet[SURVEY_TEXT]; /* nothing shows that the address belongs on its interface */
+        char conflict[SURVEY_TEXT];   /* Another host replies for the address. */
+        char unverified[SURVEY_TEXT]; /* A required neighbor is reachable, but ignores the address. */
+        char off_subnet[SURVEY_TEXT]; /* Nothing shows that the address belongs on its interface. */
 };
 
 /* Called from the loop when the node has become cut off from the address's clients, or reaches them again. */

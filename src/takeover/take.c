@@ -1,7 +1,8 @@
-/* take.c - from the order to hold an address until it is in the kernel.
+/* Adds a virtual IP to the kernel, after a duplicate address probe if requested, or adopts one that is
+ * already there.
  *
- * What is missing now and may come (the interface, its carrier, another address of its network) is waited
- * for: nobody has failed, and the taking goes on by itself. */
+ * If the interface, its carrier or another address of its network is missing, the operation waits and
+ * continues automatically. That does not count as a failure. */
 
 #include "takeover/address.h"
 
@@ -10,7 +11,7 @@
 #include <errno.h>
 #include <string.h>
 
-/* What the kernel's errno means here, where that is not plain. */
+/* Returns the message for an error, with a more specific explanation where strerror() would mislead. */
 static const char *error_text(const struct address *a, int error, char text[static PRIVILEGE_TEXT])
 {
         if (a->ip.family == AF_INET6 && error == -EACCES)
@@ -22,7 +23,8 @@ static const char *error_text(const struct address *a, int error, char text[stat
         return strerror(-error);
 }
 
-/* Guarded first, then there: whatever stands still in between. */
+/* Registers the address with the lease filter before adding it, so that it is never unprotected, even if this
+ * process hangs in between. */
 static int put_in_kernel(struct address *a, instant now)
 {
         struct takeover *t = a->takeover;
@@ -37,7 +39,8 @@ static int put_in_kernel(struct address *a, instant now)
         return r;
 }
 
-/* Short, since most of it ends with a message of the kernel or a renewal that are on their way. */
+/* The retry delay is short, because most waits end with a kernel notification or a lease renewal that is
+ * already on its way. */
 #define LOOK_AGAIN span_ms(20)
 
 void take_wait(struct address *a, instant now, const char *why)
@@ -50,7 +53,7 @@ void take_now(struct address *a, instant now)
 {
         char ip[IP_TEXT];
 
-        /* it may have been renewed while somebody was asked, or an interface waited for */
+        /* The lease might have been renewed during the probe or the wait for an interface. */
         a->lease_end = instant_max(a->lease_end, a->takeover->lease_end);
         if (lease_over(a, now)) {
                 take_wait(a, now,
@@ -87,8 +90,8 @@ void take_go_on(struct address *a)
                 address_due(a, DUE_PROBE, INSTANT_NEVER);
                 take_now(a, now);
         } else if (a->state == ADDRESS_PROBING) {
-                a->probe_early = false;  /* asked already: the answer now is for us */
-                if (a->probes_sent == 0) /* somebody did answer, whose lease is over by now */
+                a->probe_early = false;  /* An early probe is running, so use its result. */
+                if (a->probes_sent == 0) /* A host replied earlier, but its lease has expired by now. */
                         address_due(a, DUE_PROBE, now);
         } else if (probe_is_answered(a, now)) {
                 a->probed_at = INSTANT_LONG_AGO;
@@ -101,7 +104,7 @@ void take_go_on(struct address *a)
                 }
         } else if (a->carrier) {
                 probe_begin(a, now);
-        } else { /* whoever cannot hear an answer would take what somebody holds */
+        } else { /* Without a carrier, a probe would miss the owner's reply. */
                 a->state = ADDRESS_WAITING;
         }
 }
@@ -153,7 +156,7 @@ void address_adopt(struct address *a, instant lease_end)
         char ip[IP_TEXT];
         instant now = instant_now();
 
-        /* Removed since the last core died? Then it is a taking as any other. */
+        /* If the address was removed after the last haven-core exited, add it as usual. */
         if (!a->ifindex || !interfaces_has(&a->takeover->interfaces, a->ifindex, &a->ip)) {
                 address_take(a, false, lease_end);
                 return;

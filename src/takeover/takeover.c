@@ -1,3 +1,5 @@
+/* Creates and frees the per-process state for virtual IPs, and passes changes of interfaces on to the
+ * addresses. */
 #include "takeover/address.h"
 
 #include "base/log.h"
@@ -19,13 +21,14 @@ bool takeover_floats(void *takeover, const struct ip *ip)
         return locals_find(&t->floating, ip, NULL) != NULL;
 }
 
-/* An owner that is told something may free any address: its memory, and its place in the list, stay until the
- * loop's next turn. */
+/* Updates all addresses after a change of the interface tables. An event callback can free any address. The
+ * loop is still safe, because a freed address keeps its memory and its `next` pointer until the next
+ * iteration of the event loop. */
 static void on_change(void *user)
 {
         struct takeover *t = user;
 
-        gate_keep(t); /* first: an address may follow its interface */
+        gate_keep(t); /* Attach the filter first, because an address might be added to a new interface. */
         for (struct address *a = t->first; a; a = a->next)
                 if (!a->freed)
                         address_sync(a);
@@ -56,7 +59,7 @@ int takeover_new(uv_loop_t *loop, struct takeover **ret_takeover)
                 return r;
         }
         r = connections_probe();
-        /* The supervisor has already reported a missing CAP_NET_ADMIN, which is no fault of the kernel. */
+        /* The supervisor has already reported a missing CAP_NET_ADMIN, so do not blame the kernel for it. */
         if (r < 0 && (r != -EPERM || privilege_has(CAP_NET_ADMIN)))
                 log_info(
                         "the kernel cannot reset TCP connections (%s); when a group moves, clients that are waiting for a response will have to time out before they reconnect",

@@ -1,3 +1,4 @@
+/* Wraps the bpf(2) commands for TCX, and recognizes haven's lease filter among the attached programs. */
 #include "takeover/tcx.h"
 
 #include "base/text.h"
@@ -9,14 +10,14 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-/* Of linux/bpf.h since 6.6. */
+/* These constants are from linux/bpf.h of Linux 6.6. */
 #define ATTACH_INGRESS 46
 #define ATTACH_EGRESS  47
-#define FLAG_BEFORE    (1U << 3) /* without a word of whom: before all */
+#define FLAG_BEFORE    (1U << 3) /* Without a reference program, this attaches before all others. */
 
 #define MAPS_MAX 8
 
-/* BPF_PROG_ATTACH and BPF_PROG_DETACH as 6.6 knows them. */
+/* The attributes of BPF_PROG_ATTACH and BPF_PROG_DETACH in Linux 6.6. */
 struct attach {
         uint32_t ifindex, program, type, flags, replace, relative;
         uint64_t revision;
@@ -81,7 +82,7 @@ int tcx_replace(unsigned ifindex, enum gate_way way, int old, int program)
 
 static int open_id(int command, uint32_t id)
 {
-        union bpf_attr attributes = {.prog_id = id}; /* map_id is the same word */
+        union bpf_attr attributes = {.prog_id = id}; /* map_id shares this field. */
 
         return call(command, &attributes, sizeof(attributes));
 }
@@ -94,7 +95,7 @@ static int get_info(int fd, void *info, uint32_t size)
         return call(BPF_OBJ_GET_INFO_BY_FD, &attributes, sizeof(attributes));
 }
 
-/* Whether the map is the memory that a gate of this instance shares with its process. */
+/* Returns true if the map is the shared global variable of this instance's lease filter. */
 static bool is_of_instance(uint32_t map_id, uint32_t instance)
 {
         struct bpf_map_info info = {0};

@@ -1,8 +1,9 @@
-/* verify.c - proof that the neighbours send to us what they send to the address.
+/* Verifies that the neighbors send the traffic for a virtual IP to this node.
  *
- * A neighbour that is asked in the name of the address must note our MAC for it before it answers (RFC 826,
- * RFC 4861 7.2.3), and its answer comes to us because it did. The gateway and every `verify` host must answer. Only if
- * there is none of these does the answer of any neighbor suffice. */
+ * The node sends requests with the virtual IP as their source. A neighbor must record this node's MAC address
+ * for that IP before it replies (RFC 826, RFC 4861 7.2.3), so a reply that arrives here proves that it has
+ * done so. The gateway and every `verify` host must reply. Only if there is none of these does the reply of
+ * any neighbor suffice. */
 
 #include "base/duration.h"
 #include "base/text.h"
@@ -10,8 +11,9 @@
 
 #include <string.h>
 
-/* Five rounds of questions. A neighbour on a LAN answers in less than 1 ms; one which has not by now sends to
- * the old place, or a switch blocks us (spanning tree takes up to 30 s), and somebody should know. */
+/* The time until a missing verification is reported, which allows five rounds of requests. A neighbor on a
+ * LAN replies in less than 1 ms. If it has not replied by then, it still sends to the old node, or a switch
+ * is blocking this one (spanning tree takes up to 30 s). */
 #define VERIFY_ALARM_S 3
 
 #define NEIGHBOURS_FRESH_MS 10
@@ -22,7 +24,7 @@
 void verify_begin(struct address *a, instant now)
 {
         a->asked_count = a->required_count = a->replied_count = 0;
-        address_due(a, DUE_ASK, now); /* in the next turn of the loop: the taking shall not wait for it */
+        address_due(a, DUE_ASK, now); /* Defer the requests, so that they do not delay adding the address. */
         address_due(a, DUE_ALARM, instant_add(now, span_s(VERIFY_ALARM_S)));
 }
 
@@ -40,8 +42,8 @@ static void add_neighbour(struct address *a, const struct ip *ip)
         a->asked[a->asked_count++] = *ip;
 }
 
-/* Whom the kernel knows on the address's interface. Hundreds of addresses ask at the same time, so the answer
- * is good for a moment. */
+/* Returns the gateway and the neighbors that the kernel knows on the address's interface. The result is
+ * cached briefly, because hundreds of addresses ask at the same time. */
 static const struct neighbours *neighbours_of(const struct address *a, instant now)
 {
         struct takeover *t = a->takeover;
@@ -57,7 +59,8 @@ static const struct neighbours *neighbours_of(const struct address *a, instant n
         return n;
 }
 
-/* Anew in each round: a gateway may have been learnt in between. */
+/* Selects the neighbors to ask. This is repeated in each round, because the kernel might have learned a
+ * gateway meanwhile. */
 static void choose_neighbours(struct address *a, instant now)
 {
         const struct neighbours *n = neighbours_of(a, now);
@@ -66,7 +69,7 @@ static void choose_neighbours(struct address *a, instant now)
         a->asked_count = 0;
         if (own_gateway)
                 add_neighbour(a, own_gateway);
-        else if (own_covers(a)) /* the gateway of another network may ignore the address */
+        else if (own_covers(a)) /* The gateway of another network might ignore the address. */
                 add_neighbour(a, &n->gateway);
         for (size_t i = 0; i < a->verify_count; i++)
                 add_neighbour(a, &a->verify[i]);
@@ -84,7 +87,7 @@ bool verify_has_replied(const struct address *a, const struct ip *neighbor)
         return false;
 }
 
-/* Lists the neighbors whose reply is still missing. False: there are none. */
+/* Lists the neighbors whose reply is still missing. Returns false if there are none. */
 static bool list_missing(const struct address *a, char text[static ADDRESS_TEXT])
 {
         size_t count = a->required_count ? a->required_count : a->asked_count;
@@ -105,7 +108,7 @@ void verify_ask(struct address *a)
         instant now = instant_now();
 
         if (lease_over(a, now))
-                return; /* a question changes the neighbours' caches just as an announcement does */
+                return; /* A request changes the neighbors' caches just as an announcement does. */
         choose_neighbours(a, now);
         for (size_t i = 0; i < a->asked_count; i++)
                 wire_ask(a->wire, &a->asked[i]);
@@ -124,7 +127,7 @@ void verify_alarm(struct address *a)
         address_due(a, DUE_ALARM, INSTANT_NEVER);
         if (!list_missing(a, text))
                 return;
-        a->silent = a->told = false; /* adopted in the belief that they know: they do not */
+        a->silent = a->told = false; /* Even an adopted address must now be announced. */
         address_set_state(a, ADDRESS_HELD, "assigned to %s, not verified: no reply from %s", a->device, text);
         address_emit(a, ADDRESS_EV_UNVERIFIED,
                      "no reply within %d s from the neighbors %s, which might still send traffic to the "
@@ -156,7 +159,7 @@ void verify_reply(struct address *a, const struct ip *by, instant now)
         char missing[ADDRESS_TEXT];
         bool is_news = false;
 
-        if (a->asked_count == 0) /* traffic has arrived before the first request */
+        if (a->asked_count == 0) /* Traffic has arrived before the first request. */
                 choose_neighbours(a, now);
         for (size_t i = 0; i < a->required_count; i++)
                 is_news |= ip_equal(&a->asked[i], by) && !verify_has_replied(a, by);

@@ -1,3 +1,5 @@
+/* Receives rtnetlink notifications in haven-core's event loop, and rereads all tables if notifications were
+ * lost. */
 #include "takeover/watch.h"
 
 #include "base/log.h"
@@ -8,18 +10,20 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* An interface's message is 1-2 KiB, more with many virtual functions; the kernel cuts what does not fit. */
+/* A link message has 1 to 2 KiB, or more with many virtual functions. The kernel truncates a message that
+ * does not fit. */
 #define MESSAGE_ROOM 32768
-/* Room for the burst of a routing daemon's or container engine's restart, lest we read all anew each time. */
+/* The socket buffer holds the burst from a restart of a routing daemon or container engine, which would
+ * otherwise force a full reread. */
 #define QUEUE_SIZE (1024 * 1024)
 
-/* What could not be read, or not in peace, is read again after this. */
+/* The delay before rereading a table whose dump failed or was inconsistent. */
 #define READ_AGAIN_MS 1000
 
 struct watch {
         uv_poll_t poll;
         uv_timer_t again;
-        int handles; /* not closed yet */
+        int handles; /* The number of handles that are not closed yet. */
         struct mnl_socket *socket;
         struct netlink *requests;
         struct interfaces *tables;
@@ -27,7 +31,8 @@ struct watch {
         void *user;
 };
 
-/* -EAGAIN: good enough for now. What is gone since, the messages that wait will tell. */
+/* Dumps one table into `fresh`. An inconsistent dump (-EAGAIN) is accepted for now and sets `*ret_again`; the
+ * queued notifications will remove any stale entries. */
 static int read_table(struct watch *w, uint16_t type, struct interfaces *fresh, bool *ret_again)
 {
         int r = netlink_dump(w->requests, type, interfaces_collect, fresh);
@@ -40,7 +45,7 @@ static int read_table(struct watch *w, uint16_t type, struct interfaces *fresh, 
 
 static void on_again(uv_timer_t *timer);
 
-/* Reads all into fresh tables and puts them in the place of the old. */
+/* Reads all interfaces and addresses into new tables, which then replace the old ones. */
 static int read_all(struct watch *w)
 {
         struct interfaces fresh = {0};
@@ -80,7 +85,8 @@ static void on_again(uv_timer_t *timer)
         w->on_change(w->user);
 }
 
-/* 1 when a message was taken in, 0 when none is left, -ENOBUFS when some were lost. */
+/* Applies one message. Returns 1 on success, 0 if none is waiting, or a negative errno. -ENOBUFS means that
+ * messages were lost. */
 static int receive(struct watch *w)
 {
         char buffer[MESSAGE_ROOM];
@@ -108,8 +114,8 @@ static void on_readable(uv_poll_t *poll, int status, int events)
                 }
         if (lost)
                 read_lost(w);
-        poll_go_on(poll, status, UV_READABLE, on_readable); /* overrun, it reported an error */
-        if (lost || w->tables->changes != before)           /* a new lifetime alone is none */
+        poll_go_on(poll, status, UV_READABLE, on_readable); /* An overrun is reported as an error. */
+        if (lost || w->tables->changes != before)           /* A renewed lifetime alone is not a change. */
                 w->on_change(w->user);
 }
 

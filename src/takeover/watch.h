@@ -1,7 +1,8 @@
-/* watch.h - hears from the kernel what happens to interfaces and addresses, and keeps the tables true.
+/* Keeps the tables of interfaces and addresses (interfaces.h) up to date from the kernel's rtnetlink
+ * notifications.
  *
- * `on_change` is called after everything that was queued has been taken in, never in between: whoever
- * compares what he wants with the tables sees the present state, not its history. */
+ * `on_change` is called only after all queued notifications have been applied. The callback therefore sees
+ * the current state, not an intermediate one. */
 #pragma once
 
 #include "takeover/interfaces.h"
@@ -12,9 +13,10 @@
 struct watch;
 typedef void watch_change_fn(void *user);
 
-/* Subscribes, then reads the whole state through `requests`, so that nothing falls in between. Both tables
- * and `requests` must outlive it. */
+/* Subscribes to the notifications, and only then reads the whole state through `requests`, so that no change
+ * is missed. `tables` and `requests` must outlive the result. Returns 0 or a negative errno. */
 int watch_new(uv_loop_t *loop, struct netlink *requests, struct interfaces *tables,
               watch_change_fn *on_change, void *user, struct watch **ret_watch);
-/* Nothing is called afterwards; the memory goes in a later turn of the loop. */
+/* Frees `w`, after which `on_change` is not called again. The memory is released in a later iteration of the
+ * event loop. */
 void watch_free(struct watch *w);

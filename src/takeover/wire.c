@@ -1,3 +1,5 @@
+/* Sends the announcements, probes and verification requests of a virtual IP, and classifies the packets that
+ * arrive for it. */
 #include "takeover/wire.h"
 
 #include "base/text.h"
@@ -22,7 +24,7 @@ struct wire {
         char device[IFNAMSIZ];
         struct mac own;
         struct ip ip;
-        bool routes; /* this host forwards packets here */
+        bool routes; /* This host forwards packets on the interface. */
         wire_heard_fn *on_heard;
         void *user;
 };
@@ -30,12 +32,12 @@ struct wire {
 int wire_sender_open(void)
 {
         const int priority = TC_PRIO_CONTROL;
-        /* Protocol 0: it hears nothing and costs nothing. */
+        /* With protocol 0, the socket receives no packets. */
         int fd = socket(AF_PACKET, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
 
         if (fd == -1)
                 return -errno;
-        /* Ahead of what waits in the queue; best effort. */
+        /* Send ahead of queued traffic. Errors are ignored. */
         setsockopt(fd, SOL_SOCKET, SO_PRIORITY, &priority, sizeof(priority));
         return fd;
 }
@@ -48,7 +50,7 @@ static void on_said(void *user, const struct said *said)
                                      : heard_ndp(&said->ndp, &said->source, &said->to, &w->ip, w->own);
 
         if (heard.kind != HEARD_NOTHING)
-                w->on_heard(w->user, &heard); /* may free the wire */
+                w->on_heard(w->user, &heard); /* The callback might free the wire. */
 }
 
 void wire_hear(struct wire *w)

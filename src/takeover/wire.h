@@ -1,8 +1,8 @@
-/* wire.h - what is said and heard on one interface about one floating address, ARP and IPv6 alike.
+/* Sends and receives the ARP or IPv6 neighbor discovery packets for one virtual IP on one interface.
  *
- * Sends through one packet socket that all wires share and that receives nothing; listens on that of its
- * interface (ears.h), behind a filter in the kernel, so that the network's ordinary traffic never wakes the process. The
- * sockets are open before the address is taken: taking it only sends. */
+ * All wires send through one shared packet socket, which receives nothing. A wire receives through the socket
+ * of its interface (ears.h), whose kernel filter keeps ordinary traffic from waking the process. The sockets
+ * are opened in advance, so taking the address only has to send. */
 #pragma once
 
 #include "takeover/heard.h"
@@ -12,9 +12,9 @@
 struct wire;
 
 enum wire_attention {
-        WIRE_DEAF,   /* the address is not ours: whatever is said about it is no concern of ours */
-        WIRE_CLAIMS, /* held and proven: only another station's claim */
-        WIRE_ALL,    /* asking, or waiting for the proof */
+        WIRE_DEAF,   /* The address is not held, so all packets are ignored. */
+        WIRE_CLAIMS, /* The address is held and verified, so only claims by other hosts matter. */
+        WIRE_ALL,    /* A probe or a verification is in progress. */
 };
 
 typedef void wire_heard_fn(void *user, const struct heard *heard);
@@ -25,29 +25,32 @@ struct wire_place {
         struct mac own;
 };
 
-/* A socket to send from: close(2) it when no wire is left. A descriptor, or a negative errno. */
+/* Returns the shared socket for sending, or a negative errno. Close it after the last wire has been freed. */
 int wire_sender_open(void);
 
 struct ears;
 
-/* Opens deaf. `sender` must stay open as long as the wire, and so must `all`, which begins as NULL. */
+/* Creates a wire, initially with WIRE_DEAF. `sender` and `all` must remain valid as long as the wire exists,
+ * and `*all` must initially be NULL. Returns 0 or a negative errno. */
 int wire_new(uv_loop_t *loop, int sender, struct ears **all, const struct wire_place *place,
              const struct ip *ip, wire_heard_fn *on_heard, void *user, struct wire **ret_wire);
-/* Nothing is called afterwards. NULL is fine. */
+/* Frees the wire, after which `on_heard` is not called again. Accepts NULL. */
 void wire_free(struct wire *w);
 
 void wire_set_own_mac(struct wire *w, struct mac own);
 void wire_listen(struct wire *w, enum wire_attention attention);
-/* Looks again whether this host routes on the interface: advertisements say so. Cheap, not free: reads /proc.
- */
+/* Rereads whether this host forwards IPv6 packets on the interface, because advertisements carry a router
+ * flag. The call reads a file in /proc. */
 void wire_refresh(struct wire *w);
 
-/* These send at once. 0, or a negative errno (-ENETDOWN while the interface is down). */
+/* The sending functions send immediately, and return 0 or a negative errno (-ENETDOWN while the interface is
+ * down). */
 int wire_announce(struct wire *w);
-int wire_probe(struct wire *w, bool early); /* `early`: it is not to be taken yet */
-/* Hears what has arrived already, without waiting for the loop to come round to it. */
+int wire_probe(struct wire *w, bool early); /* `early` means that address_take() has not been called yet. */
+/* Processes the packets that have already arrived, without waiting for the event loop. */
 void wire_hear(struct wire *w);
 int wire_ask(struct wire *w, const struct ip *neighbour);
-/* Asks for the MAC address of `target` in the name of `source`, or with no source address if that is NULL. */
+/* Requests the MAC address of `target`, with `source` as the source address, or with none if `source` is
+ * NULL. */
 int wire_request(int sender, unsigned ifindex, struct mac own, const struct ip *source,
                  const struct ip *target);
