@@ -1,3 +1,5 @@
+/* Stores the replicated alert state in haven-core, synchronizes it with the other nodes, and serializes it
+ * for the disk. */
 #include "watch/board.h"
 
 #include "base/bytes.h"
@@ -9,10 +11,17 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* A post: instance u64, instance of the receiver as heard u64 (0: not heard), ack u32: its changes up to this
- * number are here, base u32: our changes up to this number are known to be there, last u32: with this post it
- * has ours up to this number, whole u32: we have so many; then records. A record: key u64, kind u8 (with
- * RECORD_ERASED), clock u64, author u32, wall u32, then a part with its value. */
+/* A post consists of this header, followed by records:
+ *
+ *     instance u64   the sender's instance
+ *     peer u64       the receiver's instance as the sender last saw it, or 0
+ *     ack u32        the sender has the receiver's changes up to this sequence number
+ *     base u32       the receiver has acknowledged the sender's changes up to this number
+ *     last u32       with this post, the receiver has the sender's changes up to this number
+ *     whole u32      the sender's current sequence number
+ *
+ * A record is: key u64, kind u8 (with RECORD_ERASED), clock u64, author u32, wall u32, and the value with a
+ * length prefix. */
 #define POST_HEADER   (8 + 8 + 4 * 4)
 #define RECORD_HEADER (8 + 1 + 8 + 4 + 4 + 2)
 #define RECORD_ERASED 0x80
@@ -20,13 +29,13 @@
 #define FILE_VERSION  1
 
 struct peer {
-        uint64_t instance; /* 0: never heard */
-        uint32_t taken;    /* its changes up to this number are here */
-        uint32_t acked;    /* ours are there */
-        uint32_t whole;    /* how many it had when first heard */
-        uint32_t ours;     /* how many we had then */
-        bool heard_us;     /* it answers to this instance of ours */
-        bool owed;         /* it waits for our ack */
+        uint64_t instance; /* 0 if nothing has been received from the peer. */
+        uint32_t taken;    /* This node has the peer's changes up to this number. */
+        uint32_t acked;    /* The peer has this node's changes up to this number. */
+        uint32_t whole;    /* The peer's sequence number at first contact. */
+        uint32_t ours;     /* This node's sequence number at first contact. */
+        bool heard_us;     /* The peer's posts refer to this node's current instance. */
+        bool owed;         /* The peer needs an acknowledgment. */
 };
 
 struct board {
@@ -35,7 +44,7 @@ struct board {
         uint64_t clock;
         uint32_t seq;
         size_t count, room;
-        struct board_record **record; /* by key */
+        struct board_record **record; /* Sorted by key. */
         struct peer peer[BOARD_PEERS_MAX];
 };
 
@@ -66,10 +75,10 @@ uint64_t board_key(enum board_kind kind, const char *name)
 
         for (; *name != '\0'; name++)
                 hash = (hash ^ (uint8_t)*name) * 1099511628211ULL;
-        return hash == UINT64_MAX ? 0 : hash; /* so that a key always has a next one */
+        return hash == UINT64_MAX ? 0 : hash; /* Exclude UINT64_MAX, so that key + 1 never overflows. */
 }
 
-/* The place of the key, or where it belongs. */
+/* Returns the index of the key, or the index at which it would be inserted. */
 static size_t place_of(const struct board *b, uint64_t key)
 {
         size_t low = 0, high = b->count;
@@ -99,7 +108,7 @@ static void remove_at(struct board *b, size_t i)
         b->count--;
 }
 
-/* Drops marks that have had their time, and the oldest when there are too many. */
+/* Drops the expired tombstones, and the oldest one if there are too many. */
 static void drop_marks(struct board *b, uint32_t wall)
 {
         size_t marks = 0, oldest = 0;
@@ -111,7 +120,7 @@ static void drop_marks(struct board *b, uint32_t wall)
                         continue;
                 if (wall > r->wall && wall - r->wall > BOARD_MARK_SECONDS) {
                         remove_at(b, i);
-                        oldest--; /* of what stands behind it, if anything does */
+                        oldest--; /* The entries after `i` have moved down by one. */
                         continue;
                 }
                 if (marks++ == 0 || r->wall < b->record[oldest]->wall)
@@ -121,7 +130,7 @@ static void drop_marks(struct board *b, uint32_t wall)
                 remove_at(b, oldest);
 }
 
-/* Puts this writing in the place of an earlier one. */
+/* Stores a copy of a record, replacing any earlier version. Returns NULL if out of memory. */
 static struct board_record *set(struct board *b, const struct board_record *like, const void *bytes,
                                 int8_t from)
 {
@@ -222,7 +231,7 @@ uint32_t board_seq(const struct board *b)
         return b->seq;
 }
 
-/* --- posts --- */
+/* --- Synchronization --- */
 
 static void put_record(struct writer *w, const struct board_record *r)
 {
@@ -236,7 +245,7 @@ static void put_record(struct writer *w, const struct board_record *r)
         part_end(w, content);
 }
 
-/* False: it is no record. The value points into the reader's bytes. */
+/* Decodes a record, and returns false if it is invalid. `*ret_bytes` points into the reader's buffer. */
 static bool get_record(struct reader *from, struct board_record *ret, const uint8_t **ret_bytes)
 {
         struct reader value;
@@ -256,7 +265,7 @@ static bool get_record(struct reader *from, struct board_record *ret, const uint
                ret->clock < UINT64_MAX / 2 && (!ret->erased || ret->n == 0);
 }
 
-/* The change that follows this number, and that the peer has not told us itself. */
+/* Returns the first change after `seq` that did not come from this peer, or NULL. */
 static const struct board_record *change_after(const struct board *b, uint32_t seq, int peer)
 {
         const struct board_record *best = NULL;
@@ -281,7 +290,7 @@ size_t board_post(struct board *b, int peer, uint8_t *bytes, size_t size)
         if (p->instance != 0 && p->heard_us && p->acked == b->seq && !p->owed)
                 return 0;
         if (p->instance == 0 && b->seq == 0)
-                return 0; /* nothing to say, and nobody asks */
+                return 0; /* There are no records, and the peer has not made contact. */
         writer_init(&w, bytes + POST_HEADER, size - POST_HEADER);
         while (p->instance != 0 && (r = change_after(b, last, peer)) != NULL) {
                 if ((size_t)(w.end - w.at) < RECORD_HEADER + (size_t)r->n)
@@ -310,7 +319,7 @@ static bool is_newer(const struct board_record *r, const struct board_record *th
         return r->clock != than->clock ? r->clock > than->clock : r->author > than->author;
 }
 
-/* Whether all of it can be read. */
+/* Returns true if all records in `r` are valid. */
 static bool records_good(struct reader r)
 {
         struct board_record record;
@@ -340,7 +349,8 @@ static void merge(struct board *b, int8_t from, struct reader *r, board_changed_
         }
 }
 
-/* Its numbers are new ones, and it has nothing of ours that we know of. */
+/* Resets the state of a peer that has restarted. Its sequence numbers start again, and it has acknowledged
+ * nothing. */
 static void meet(struct board *b, struct peer *p, uint64_t instance, uint32_t whole)
 {
         *p = (struct peer){.instance = instance, .whole = whole, .ours = b->seq};
@@ -366,9 +376,11 @@ int board_take(struct board *b, int peer, const uint8_t *bytes, size_t n, board_
         if (p->heard_us && ack <= b->seq && ack > p->acked)
                 p->acked = ack;
         if (!p->heard_us)
-                p->owed = true; /* it does not know us: it is told */
+                p->owed = true; /* Reply, so that the peer learns this node's instance. */
+        /* The peer's base refers to an earlier instance of this node. Ignore the records; the peer starts
+         * over once it learns the new instance. */
         if (base > p->taken)
-                return 0; /* it counts from what it told one before us: it will learn */
+                return 0;
         if (last > p->taken || base < p->taken)
                 p->owed = true;
         if (last > p->taken)
@@ -401,10 +413,10 @@ bool board_reached(const struct board *b, uint64_t key, int peer)
         return r == NULL || r->from == peer || (p->instance != 0 && p->heard_us && p->acked >= r->seq);
 }
 
-/* --- the disk --- */
+/* --- Persistence --- */
 
-/* The file: magic u32, version u8, clock u64, records u32, then records, then a check of all before it u64.
- */
+/* File format: magic u32, version u8, clock u64, number of records u32, the records, and a u64 checksum of
+ * all preceding bytes. */
 #define FILE_HEADER (4 + 1 + 8 + 4)
 
 static uint64_t check_of(const uint8_t *bytes, size_t n)

@@ -1,11 +1,15 @@
-/* board.h - small records that every node has: what is known of failures, who has acknowledged them, what
- * has been told to whom and what still waits to be told.
+/* The replicated alert state ("board"): small records of which every node has a copy. They hold the known
+ * failures, their acknowledgments, the notifications that were sent and those that are pending. Used by
+ * haven-core.
  *
- * Nothing of it is relevant to safety, so it is no part of the cluster's document and needs no quorum: the
- * newest writing of a record wins everywhere, by a logical clock (Lamport), ties by the writer's identity.
- * An erased record leaves a mark behind, so that a node that was away cannot bring it back; marks go after a
- * week. Nodes exchange posts, a few records at a time, until each has what the other has: see board_post().
- * Pure: no clock, no system call. Memory grows with the records, up to BOARD_RECORDS_MAX. */
+ * None of this affects safety, so it is separate from the cluster's replicated state and needs no quorum. The
+ * latest write of a record wins on all nodes. Writes are ordered by a Lamport clock, and ties by the writer's
+ * ID. An erased record leaves a tombstone ("mark") for a week, so that a node that was offline cannot bring
+ * the record back. Nodes exchange updates ("posts") of a few records each until they have the same records;
+ * see board_post().
+ *
+ * These functions read no clock and make no system calls. Memory grows with the number of records, up to
+ * BOARD_RECORDS_MAX. */
 #pragma once
 
 #include <stdbool.h>
@@ -14,24 +18,24 @@
 
 #define BOARD_VALUE_MAX    1000
 #define BOARD_RECORDS_MAX  8192
-#define BOARD_MARKS_MAX    2048            /* of erased records; beyond it the oldest goes */
-#define BOARD_MARK_SECONDS (7 * 24 * 3600) /* so long an erased record is remembered */
+#define BOARD_MARKS_MAX    2048 /* Maximum number of tombstones. Beyond it, the oldest is dropped. */
+#define BOARD_MARK_SECONDS (7 * 24 * 3600) /* Lifetime of a tombstone. */
 #define BOARD_PEERS_MAX    16
-#define BOARD_POST_MIN     (48 + BOARD_VALUE_MAX) /* room in which every record fits */
+#define BOARD_POST_MIN     (48 + BOARD_VALUE_MAX) /* A post of this size can hold any record. */
 
-/* Of a kind that a node does not know it keeps and passes on what others write. */
+/* The record types. A node also stores and forwards records of types that it does not know. */
 enum board_kind {
-        BOARD_TARGET = 1, /* a failure: state, since when, what has been told */
-        BOARD_WATCH,      /* a watch as its runner sees it: how many are up and down */
-        BOARD_MARK,       /* an acknowledgement, a silence, what is disabled */
-        BOARD_NOTICE,     /* something to be told, not told yet */
-        BOARD_PAST,       /* what a check was told last, by a trap */
-        BOARD_SENT,       /* when messages of an alert went */
-        BOARD_PLACE,      /* since when a group is on a node */
-        BOARD_REASON,     /* why maintenance is on */
-        BOARD_DRILL,      /* the last failover on purpose of a group */
-        BOARD_NOTE,       /* what the copies of a promotable agent know of each other */
-        BOARD_PROBLEM,    /* a problem that has been announced and has not cleared */
+        BOARD_TARGET = 1, /* A failure: its state, start time and the notifications sent. */
+        BOARD_WATCH,      /* A watch's numbers of up and down services, from the node that runs it. */
+        BOARD_MARK,       /* An operator has acknowledged, silenced or disabled something. */
+        BOARD_NOTICE,     /* A pending notification. */
+        BOARD_PAST,       /* The last trap that a check has received. */
+        BOARD_SENT,       /* The delivery times of an alert's messages. */
+        BOARD_PLACE,      /* Since when a group has been on a node. */
+        BOARD_REASON,     /* The reason for maintenance mode. */
+        BOARD_DRILL,      /* The last failover test of a group. */
+        BOARD_NOTE,       /* Data that the instances of a promotable agent share. */
+        BOARD_PROBLEM,    /* A problem that has been announced and has not cleared. */
         BOARD_CHECK,      /* the result of a check of a node or a group */
 };
 
@@ -39,55 +43,62 @@ struct board_record {
         uint64_t key;
         uint8_t kind;
         bool erased;
-        uint64_t clock;  /* logical; of the newest writing */
-        uint32_t author; /* who wrote it */
-        uint32_t wall;   /* UTC seconds then, for the end of marks */
-        uint32_t seq;    /* when it was changed here, counted up */
-        int8_t from;     /* the peer it came from; -1: written here */
+        uint64_t clock;  /* Lamport time of the latest write. */
+        uint32_t author; /* The node that wrote it. */
+        uint32_t wall;   /* Time of the write in seconds since 1970, to expire tombstones. */
+        uint32_t seq;    /* Local sequence number of the last change. */
+        int8_t from;     /* The peer that sent it, or -1 if it was written or loaded locally. */
         uint16_t n;
-        uint8_t bytes[]; /* n */
+        uint8_t bytes[]; /* The value, of `n` bytes. */
 };
 
 struct board;
 
-/* `author`: this node's text_id; `instance`: another number at each start. NULL: out of memory. */
+/* Creates an empty board. `author` is the text_id() of this node, and `instance` must differ at each start.
+ * Returns NULL if out of memory. */
 struct board *board_new(uint32_t author, uint64_t instance);
 void board_free(struct board *b);
 
-/* The identity of a record: of its kind and what it is about. */
+/* Returns the key of a record, which is a hash of its type and name. */
 uint64_t board_key(enum board_kind kind, const char *name);
-/* Writes a record; `wall` is UTC in seconds. 0; -EALREADY: it is just so; -ENOSPC; -EMSGSIZE. */
+/* Writes a record. `wall` is the time in seconds since 1970. Returns 0, -EALREADY if the record already has
+ * this value, -ENOSPC, -EMSGSIZE or -ENOMEM. */
 int board_put(struct board *b, uint64_t key, enum board_kind kind, const void *bytes, size_t n,
               uint32_t wall);
-/* Nothing happens when there is no such record. */
+/* Replaces a record with a tombstone. Does nothing if there is no such record. */
 void board_erase(struct board *b, uint64_t key, uint32_t wall);
-/* NULL: none, or an erased one. Valid until the next change. */
+/* Returns a record, or NULL if it does not exist or was erased. The pointer is valid until the next
+ * change. */
 const struct board_record *board_get(const struct board *b, uint64_t key);
-/* Whether it was erased, and that is still remembered. */
+/* Returns true if the key has a tombstone. */
 bool board_is_erased(const struct board *b, uint64_t key);
-/* The first record of the kind with a key of at least `from`, or NULL: for going through them all. */
+/* Returns the first record of this type whose key is at least `from`, or NULL. Use this to iterate. */
 const struct board_record *board_next(const struct board *b, enum board_kind kind, uint64_t from);
 size_t board_count(const struct board *b, enum board_kind kind);
-/* Counts up with each change. */
+/* Returns a number that increases with each change. */
 uint32_t board_seq(const struct board *b);
 
-/* What to send to a peer now, in a buffer of at least BOARD_POST_MIN bytes: bytes written; 0: nothing. A post
- * may be lost, doubled or late; the next one says the same again until it is known to have arrived. */
+/* Writes the next post for a peer and returns its length, or 0 if there is nothing to send. `size` must be at
+ * least BOARD_POST_MIN. A post may be lost, duplicated or delayed, because its content is repeated until the
+ * peer has acknowledged it. */
 size_t board_post(struct board *b, int peer, uint8_t *bytes, size_t size);
-/* Called for each record that a peer's post changed here. May write to the board. */
+/* Called for each record that a peer's post has changed. The callback may write to the board. */
 typedef void board_changed_fn(void *user, const struct board_record *record);
-/* Takes a peer's post. 0, or -EBADMSG: nothing was changed. */
+/* Merges a peer's post. Returns 0, or -EBADMSG without changing anything. */
 int board_take(struct board *b, int peer, const uint8_t *bytes, size_t n, board_changed_fn *on_changed,
                void *user);
-/* Whether we have had all that the peer had when it was first heard of, and it has had ours. */
+/* Returns true once the initial synchronization with the peer is complete: each side has all records that the
+ * other had at first contact. */
 bool board_met(const struct board *b, int peer);
-/* Whether a peer is known to have this record as it is now. */
+/* Returns true if at least one peer is known to have the current version of this record. */
 bool board_shared(const struct board *b, const struct board_record *record);
 
-/* Whether this peer is known to have the record with that key as it is now, or its erasure. */
+/* Returns true if this peer is known to have the current version of the record or its tombstone, or if there
+ * is no such record. */
 bool board_reached(const struct board *b, uint64_t key, int peer);
 
-/* The whole board for the disk: the caller frees *ret_bytes. 0 or -ENOMEM. */
+/* Serializes the whole board for saving to disk. The caller frees `*ret_bytes`. Returns 0 or -ENOMEM. */
 int board_encode(const struct board *b, uint8_t **ret_bytes, size_t *ret_n);
-/* Into an empty board. 0; -EBADMSG: it is none, or damaged; what was read so far stays. */
+/* Loads a saved board into an empty one. Returns 0, or -EBADMSG if the data is invalid or damaged; the board
+ * then stays empty. */
 int board_decode(struct board *b, const uint8_t *bytes, size_t n);

@@ -1,3 +1,5 @@
+/* Combines check results into the state of each monitored service, counts consecutive failures, and stores
+ * the operators' marks. Runs in haven-core. */
 #include "watch/watch_inside.h"
 
 #include "base/text.h"
@@ -101,7 +103,7 @@ static int find_alert(const struct config *c, const char *name)
         return -1;
 }
 
-/* Everything but what counts in the numbers of a generation. */
+/* Copies a service's state across a reload, and remaps everything that is indexed by the configuration. */
 static void inherit(const struct watches *w, struct watched *t, const struct watches *from,
                     const struct watched *old)
 {
@@ -152,7 +154,7 @@ void watches_inherit(struct watches *w, const struct watches *from)
         w->mark_count = from->mark_count;
 }
 
-/* --- states --- */
+/* --- States --- */
 
 static void set_state(struct watched *t, enum watched_state state, const struct watch_time *time)
 {
@@ -173,7 +175,7 @@ static void set_state(struct watched *t, enum watched_state state, const struct 
                 t->flip_count++;
 }
 
-/* --- failures in a row --- */
+/* --- Consecutive failures --- */
 
 static int row_length(const struct watched_row *row)
 {
@@ -240,7 +242,8 @@ static void remember_failures(struct watched *t, int more, instant now)
         }
 }
 
-/* A success, or a number that is less, ends the row; that nobody could look does not. */
+/* Updates a run of failures. A success or a lower count ends the run. A check that could not be performed
+ * does not. */
 static void count_failures(struct watched_row *row, int failures)
 {
         if (failures < 0)
@@ -261,7 +264,7 @@ void watches_run(struct watches *w, int watch, bool here, const struct watch_tim
         for (size_t i = 0; i < c->host_count * c->service_count; i++) {
                 struct watched *t = &w->watched[w->first[watch] + i];
 
-                memset(t->check, 0, sizeof(t->check)); /* nobody has looked from here */
+                memset(t->check, 0, sizeof(t->check)); /* This node has no results of its own yet. */
                 rows_continue(t, watched_failures(t));
                 t->changed |= here;
                 t->taken_over = t->state == WATCHED_DOWN;
@@ -281,7 +284,8 @@ bool watched_fails(const struct watched *t)
         return t->state == WATCHED_DOWN || t->state == WATCHED_BLIND;
 }
 
-/* Down by one, up by all; who has not looked says nothing. */
+/* Returns down if any check is down, and up if all are up. A check without a result keeps the previous
+ * state. */
 static enum watched_state state_of(const struct watched *t, size_t check_count)
 {
         enum watched_state state = WATCHED_UP;
@@ -297,7 +301,8 @@ static enum watched_state state_of(const struct watched *t, size_t check_count)
         return state;
 }
 
-/* What a check was found to be stays so until it is seen to be up. */
+/* Returns the new state of a check. A check that was down stays down even if it can no longer be
+ * performed. */
 static enum watched_state check_state(const struct watched *t, int check, enum watched_state state)
 {
         bool down = t->check[check] == WATCHED_DOWN || (t->check[check] == WATCHED_UNKNOWN && t->taken_over);
@@ -324,16 +329,17 @@ void watches_result(struct watches *w, size_t i, int check, enum watched_state s
                                                    : 0,
                                   time->now);
         next = state_of(t, s->check_count);
-        /* the text is that of what makes the state: a check that works does not hide one that fails */
+        /* Keep the message of the check that determines the state, so that a successful check does not hide a
+         * failing one. */
         if ((next != WATCHED_DOWN && next != WATCHED_BLIND) || next == state)
                 text_copy(t->text, sizeof(t->text), text);
         t->taken_over &= next == WATCHED_DOWN;
         set_state(t, next, time);
         if (t->state == WATCHED_DOWN && watched_failures(t) != before && before < watches_counted(w, i))
-                t->changed = true; /* whoever runs it next counts on */
+                t->changed = true; /* Replicate the count, so that another node can continue it. */
 }
 
-/* --- marks --- */
+/* --- Marks --- */
 
 static struct watch_mark *find_mark(struct watches *w, enum watch_mark_kind kind, const char *about)
 {
@@ -374,7 +380,8 @@ const struct watch_mark *watches_mark_get(const struct watches *w, size_t i)
         return &w->mark[i];
 }
 
-/* WATCH, WATCH:SERVICE, WATCH:SERVICE@HOST, @HOST */
+/* Returns true if `about` selects the service `name`. `about` is WATCH, WATCH:SERVICE, WATCH:SERVICE@HOST or
+ * @HOST. */
 static bool is_about(const char *about, const char *name)
 {
         size_t n = strlen(about);

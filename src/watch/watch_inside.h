@@ -1,4 +1,4 @@
-/* watch_inside.h - what the files of this room share, and no one else. */
+/* Internal data structures of the watch module. */
 #pragma once
 
 #include "watch/watch.h"
@@ -6,18 +6,20 @@
 struct watches {
         const struct config *config;
         bool here[WATCHES_MAX];
-        size_t first[WATCHES_MAX]; /* index of the watch's first service of a host */
+        size_t first[WATCHES_MAX]; /* Index in `watched` of each watch's first service. */
         size_t count;
         struct watched *watched;
         size_t mark_count;
         struct watch_mark mark[MARKS_MAX];
-        uint8_t blocked[WATCHES_MAX][SERVICES_MAX]; /* of the step under way: enum below */
+        /* Cache for the current step; see the enum in watch_tell.c. */
+        uint8_t blocked[WATCHES_MAX][SERVICES_MAX];
 };
 
-/* Whether the alert is for this. */
+/* Returns true if the alert applies to the service. */
 bool alert_wants(const struct watches *w, const struct config_alert *a, const struct watched *t);
-/* All rows go on from this number. */
+/* Sets the count of earlier consecutive failures of all checks to `failures`. */
 void rows_continue(struct watched *t, int failures);
 
-/* Services first, hosts within: watch, service, host -> index. */
+/* Returns the index in `watched` of a service on a host. Entries are ordered by watch, then service, then
+ * host. */
 size_t watched_at(const struct watches *w, int watch, int service, int host);

@@ -1,3 +1,4 @@
+/* Encodes and decodes the record of a check's last trap for haven-core. */
 #include "watch/watch_past.h"
 
 #include "base/bytes.h"
@@ -8,7 +9,8 @@
 #include <stdio.h>
 #include <string.h>
 
-/* version u8, name text, wall u64, status u16, what was said text; more may follow one day */
+/* Record format: version u8, name string, wall_us u64, status u16, message string. Later versions may append
+ * fields. */
 #define RECORD_VERSION 1
 
 size_t watch_past_encode(const struct watch_past *p, uint8_t bytes[static WATCH_PAST_MAX])
@@ -21,7 +23,7 @@ size_t watch_past_encode(const struct watch_past *p, uint8_t bytes[static WATCH_
         put_u64(&w, (uint64_t)p->wall_us);
         put_u16(&w, (uint16_t)p->status);
         put_text(&w, p->said);
-        assert(!w.failed); /* all of them together fit */
+        assert(!w.failed); /* WATCH_PAST_MAX is large enough for all fields. */
         return (size_t)(w.at - bytes);
 }
 

@@ -1,6 +1,7 @@
-/* What others must know of a failure, and of what people said about it, as bytes for the board. Instants
- * travel as UTC: of two machines, and of two boots, nothing else is common. A clock that is wrong shifts a
- * reminder. */
+/* Encodes failures and the operators' marks as records of the replicated alert state. Runs in haven-core.
+ *
+ * Times are stored as wall-clock times, because two machines or two boots share no other clock. A wrong clock
+ * therefore shifts a reminder. */
 #include "watch/watch_inside.h"
 
 #include "base/bytes.h"
@@ -10,21 +11,22 @@
 #include <stdio.h>
 #include <string.h>
 
-/* version u8, name text, state u8, flags u8 (1: flapping), since u64, what it said text, then for each alert
- * that was told: text_id of its name u32, flags u8 (1: of the acknowledgement too), times u32, when u64.
+/* Record format of a service: version u8, name string, state u8, flags u8 (FLAG_FLAPPING, FLAG_BLIND), since
+ * u64, message string. One entry follows for each alert that was notified: text_id() of its name u32, flags
+ * u8 (FLAG_TOLD_ACKNOWLEDGED), times u32, when u64.
  *
- * What has come later stands in entries of the same form, under names that no alert can have: who does not
- * know them passes them over like those of an alert that it does not have. */
+ * Later additions to the format are entries of the same form, with names that no alert can have. An older
+ * release skips them like the entries of an unknown alert. */
 #define RECORD_VERSION 1
-#define ENTRY_FAILURES "(failures)" /* times: so many in a row */
-#define ENTRY_FLIP     "(flip)"     /* when: it came or went; the newest first */
-#define ENTRY_BLIND    "(blind)"    /* and the alert's name: it was told that nobody can look */
+#define ENTRY_FAILURES "(failures)" /* `times` is the number of consecutive failures. */
+#define ENTRY_FLIP     "(flip)"     /* `when` is a change between up and down, newest first. */
+#define ENTRY_BLIND    "(blind)"    /* Prefix for an alert that was notified of "unknown". */
 
-/* FLAG_BLIND: that it is unknown is meant; who does not know it takes it for what nobody has looked at yet.
- */
+/* WATCHED_BLIND is stored as WATCHED_UNKNOWN with FLAG_BLIND. An older release takes that for a service
+ * without a result. */
 enum { FLAG_FLAPPING = 1, FLAG_BLIND = 2, FLAG_TOLD_ACKNOWLEDGED = 1 };
 
-/* What was told to this alert stands under this name. */
+/* Returns the name under which the entry of this alert is stored. */
 static uint32_t told_name(const struct config_alert *a, bool blind)
 {
         char name[sizeof(ENTRY_BLIND) + NAME_SIZE];
@@ -140,7 +142,8 @@ int watch_learn(struct watches *w, const uint8_t *bytes, size_t n, const struct 
         fresh.flapping = flags & FLAG_FLAPPING;
         fresh.since_wall_us = since;
         fresh.since = watch_instant(since, time);
-        /* a core that has just started cannot know what a failure was behind a moment ago */
+        /* A haven-core that has just started cannot know whether a dependency was failing a moment ago, so
+         * assume that it was. */
         if (watched_fails(&fresh) && !watched_fails(t))
                 fresh.unblocked = time->now;
         text_copy(fresh.text, sizeof(fresh.text), text);
@@ -157,7 +160,7 @@ void watch_forget(struct watches *w, size_t i, const struct watch_time *time)
 
         if (w->here[t->watch])
                 return;
-        t->state = WATCHED_UP; /* or nobody has looked yet: it is known to whoever runs it */
+        t->state = WATCHED_UP; /* Or unknown; only the node that runs the watch can tell. */
         t->since = time->now;
         t->since_wall_us = time->wall_us;
         t->flapping = false;
@@ -167,10 +170,12 @@ void watch_forget(struct watches *w, size_t i, const struct watch_time *time)
         memset(t->told, 0, sizeof(t->told));
 }
 
-/* --- marks: version u8, kind u8, about text, since u64, until u64, who text, what text, left u64 ---
+/* Record format of a mark: version u8, kind u8, about string, since u64, until u64, who string, text string,
+ * left u64.
  *
- * What is left of its time is what counts, for two nodes' clocks may differ by a day, and one may be set
- * right. `until` is the same in the writer's UTC, 0 without an end: who does not know `left` goes by it. */
+ * The remaining time `left` is authoritative, because the clocks of two nodes may differ by a day, and a
+ * clock may be corrected. `until` is the same expiry on the writer's wall clock, or 0 for none. Older
+ * releases, which do not know `left`, use it instead. */
 
 size_t watch_mark_record(const struct watch_mark *m, const struct watch_time *time,
                          uint8_t bytes[static WATCH_RECORD_MAX])
@@ -204,7 +209,7 @@ int watch_mark_read(const uint8_t *bytes, size_t n, span ago, const struct watch
         uint64_t until = get_u64(&r);
         get_text(&r, m.who, sizeof(m.who));
         get_text(&r, m.text, sizeof(m.text));
-        /* one from before `left` was written when it began */
+        /* A record from a release without `left` was written when the mark began. */
         int64_t left =
                 reader_left(&r) > 0 ? (int64_t)get_u64(&r) : (int64_t)(until - (uint64_t)m.since_wall_us);
         if (r.failed || version != RECORD_VERSION || kind > MARK_DISABLED || m.about[0] == '\0' ||

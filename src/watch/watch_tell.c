@@ -1,12 +1,13 @@
-/* Who is told what, and when. */
+/* Decides which alert is notified of which monitored service, and when. Handles dependencies, flapping and
+ * reminders. Runs in haven-core. */
 #include "watch/watch_inside.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#define TICK span_s(1) /* how exactly times are kept, once something is pending */
+#define TICK span_s(1) /* Time between steps while anything is pending. */
 
-/* What is known of a service in this step. */
+/* Whether a service is blocked by a dependency, as cached during one step. */
 enum { NOT_ASKED, ASKING, CLEAR, BLOCKED };
 
 struct step {
@@ -16,11 +17,12 @@ struct step {
         void *user;
 };
 
-/* --- dependencies --- */
+/* --- Dependencies --- */
 
 static bool service_blocked(struct watches *w, int watch, int service);
 
-/* Whether all hosts are down, or the one that is meant; or whether it is behind something that fails. */
+/* Returns true if the dependency is down on all its hosts (or on the named host), or is itself blocked by a
+ * failing dependency. */
 static bool dependency_fails(struct watches *w, const char *name)
 {
         int watch, service, host;
@@ -49,14 +51,15 @@ static bool service_blocked(struct watches *w, int watch, int service)
         uint8_t *state = &w->blocked[watch][service];
 
         if (*state == NOT_ASKED) {
-                *state = ASKING; /* there are no circles: `haven check` refuses them */
+                *state = ASKING; /* There are no cycles, because `haven check` rejects them. */
                 bool fails = one_fails(w, c->depends) || one_fails(w, c->service[service].depends);
                 *state = fails ? BLOCKED : CLEAR;
         }
         return *state == BLOCKED;
 }
 
-/* Every node keeps track, so that whoever runs the watch next knows when the way became free. */
+/* Tracks whether the service is blocked. Every node does this, so that the next node that runs the watch
+ * knows when the dependencies recovered. */
 static void note_blocked(struct watches *w, struct watched *t, instant now)
 {
         bool blocked = service_blocked(w, t->watch, t->service);
@@ -66,7 +69,8 @@ static void note_blocked(struct watches *w, struct watched *t, instant now)
         t->blocked = blocked;
 }
 
-/* How long a check takes to find out that what it looks at has died, or lives. */
+/* Returns the longest time that the service's checks need to detect a failure or, if `rise` is set, a
+ * recovery. */
 static span slowness(const struct config_service *s, bool rise)
 {
         span most = SPAN_ZERO;
@@ -97,7 +101,7 @@ static span slowest_of(const struct watches *w, char *const *depends)
         return most;
 }
 
-/* After a failure, how long it can take until one of what it depends on is known to fail as well. */
+/* Returns the longest time until a failure of any direct or indirect dependency is detected. */
 static span slowest(const struct watches *w, int watch, int service)
 {
         const struct config_watch *c = &w->config->watch[watch];
@@ -105,17 +109,19 @@ static span slowest(const struct watches *w, int watch, int service)
         return span_max(slowest_of(w, c->depends), slowest_of(w, c->service[service].depends));
 }
 
-/* When it is certain that nothing it depends on is the cause: they may be found to fail later than it is, and
- * once they are back it needs a moment itself. Who takes the watch over before then begins with checks that
- * have counted nothing, and gives them their time. Who takes it over later does not wait, so that a watch that
- * moves often is still told of. */
+/* Returns the time at which it is certain that no dependency has caused the failure. A dependency may be
+ * detected as down later than the service itself, and after the dependency recovers, the service needs time
+ * to rise too.
+ *
+ * A node that takes over the watch before that time starts with fresh checks, and waits for them as well. A
+ * node that takes over later does not wait, so that failures are still notified if a watch moves often. */
 static instant certain_at(const struct watches *w, const struct watched *t)
 {
         const struct config_service *s = &w->config->watch[t->watch].service[t->service];
         span to_fail = slowest(w, t->watch, t->service), to_rise = slowness(s, true);
         instant at = instant_add(t->since, to_fail);
 
-        if (to_fail.us == 0) /* it depends on nothing */
+        if (to_fail.us == 0) /* The service has no dependencies. */
                 return at;
         if (t->unblocked.us != 0)
                 at = instant_max(at, instant_add(t->unblocked, to_rise));
@@ -124,7 +130,7 @@ static instant certain_at(const struct watches *w, const struct watched *t)
         return at;
 }
 
-/* --- who is told --- */
+/* --- Notifications --- */
 
 bool alert_wants(const struct watches *w, const struct config_alert *a, const struct watched *t)
 {
@@ -151,7 +157,7 @@ static void tell(const struct step *s, struct watched *t, int alert, enum alert_
         s->on_notice(s->user, &notice);
 }
 
-/* Whether the failure has lasted as long, and was seen as often, as the alert wants. */
+/* Returns true if the failure has lasted as long, and has occurred as often, as the alert requires. */
 static bool is_due(const struct config_alert *a, const struct watched *t, instant now)
 {
         if (a->after_window.us && t->state != WATCHED_BLIND &&
@@ -170,7 +176,8 @@ static void tell_failure(const struct step *s, struct watched *t, int alert, boo
 
         if (blind && (a->on & ALERT_UNKNOWN) == 0)
                 return;
-        bool news = !told->told || (told->blind && !blind); /* from unknown to down */
+        /* A change from unknown to down is notified again. */
+        bool news = !told->told || (told->blind && !blind);
         if (acknowledged) {
                 if (told->told && !told->told_acknowledged) {
                         tell(s, t, alert, ALERT_ACKNOWLEDGED, t->since_wall_us);
@@ -215,7 +222,7 @@ static void each_alert(const struct step *s, struct watched *t, bool acknowledge
         }
 }
 
-/* Whether it came and went too often; told once, when it begins. */
+/* Detects a service that changes state too often. Flapping is notified once, when it begins. */
 static void judge_flapping(const struct step *s, struct watched *t, bool quiet)
 {
         const struct config_service *c = &s->w->config->watch[t->watch].service[t->service];
@@ -225,7 +232,7 @@ static void judge_flapping(const struct step *s, struct watched *t, bool quiet)
                instant_before(s->time->now, instant_add(t->flip[flips], c->flap_window)))
                 flips++;
         t->flip_count = flips;
-        t->changed |= flips == 0 && before > 0; /* nothing that others must count on from */
+        t->changed |= flips == 0 && before > 0; /* Other nodes can forget the earlier changes. */
         if (!t->flapping && flips >= c->flap_max) {
                 t->flapping = t->changed = true;
                 for (int i = 0; i < (int)s->w->config->alert_count && !quiet; i++)
@@ -245,7 +252,8 @@ static bool is_told(const struct watched *t)
         return false;
 }
 
-/* Returns whether it needs another look soon. */
+/* Sends the notifications that are due for one service. Returns true if the service must be evaluated again
+ * soon. */
 static bool decide(const struct step *s, struct watched *t)
 {
         struct watches *w = s->w;
