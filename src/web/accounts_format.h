@@ -1,9 +1,10 @@
-/* accounts_format.h - the lines of the users file, which haven(8) writes and haven-web reads.
+/* The format of the lines in the users file, which haven(8) writes and haven-web reads.
  *
  *     NAME:HASH[:read-only]                 a password
  *     NAME:$token$SHA256[:read-only]        an API token
  *
- * A release without tokens and roles takes such a line for an invalid hash, and so rejects the login. */
+ * A release without tokens and roles treats a line that uses them as an invalid hash, and so rejects the
+ * login. */
 #pragma once
 
 #include <sodium.h>
@@ -14,7 +15,8 @@
 #define ACCOUNT_TOKEN_SCHEME "$token$"
 #define ACCOUNT_TOKEN_HASH   (sizeof(ACCOUNT_TOKEN_SCHEME) + 2 * (size_t)crypto_hash_sha256_BYTES)
 
-/* A token has 256 random bits, so it needs neither a salt nor a slow hash. */
+/* Computes the hash of an API token for the users file. A token has 256 random bits, so it needs neither a
+ * salt nor a slow hash. */
 static inline void account_hash_token(const char *token, char hash[static ACCOUNT_TOKEN_HASH])
 {
         unsigned char digest[crypto_hash_sha256_BYTES];

@@ -1,3 +1,5 @@
+/* Routes the HTTP requests of haven-web by their path, and checks that the client may read the cluster's
+ * state. POST requests go to control.c. */
 #include "web/answer.h"
 
 #include "base/text.h"
@@ -39,8 +41,9 @@ static enum MHD_Result send_metrics(struct MHD_Connection *c, const json_t *view
         return reply_text(c, MHD_HTTP_OK, "text/plain; version=0.0.4; charset=utf-8", body, n);
 }
 
-/* A page in a browser may give its own name to our address, and would read us as its own (DNS rebinding). Who names
- * no host is no browser: HAProxy's checks are so. */
+/* Returns true if the Host header is acceptable. This prevents DNS rebinding, in which a malicious page
+ * points its own host name at this server in order to read from it. A request without a Host header, such as
+ * a check by HAProxy, does not come from a browser. */
 static bool host_is_ours(const struct web *w, const char *header)
 {
         char name[256];
@@ -61,7 +64,8 @@ static bool host_is_ours(const struct web *w, const char *header)
         return strcasecmp(name, "localhost") == 0;
 }
 
-/* The view of `haven status --json`. false: the visit waits for it. */
+/* Gets the cluster status, as printed by `haven status --json`. Returns false if the request has been
+ * suspended to wait for it. */
 static bool look(struct web *w, struct visit *v, const json_t **ret_view)
 {
         const json_t *answer;
@@ -83,7 +87,8 @@ static bool is_active(const struct web *w, const char *group)
         return haven_role(w->haven, group, &role) == 0 && role.state == HAVEN_ACTIVE;
 }
 
-/* NULL if the request has no limit. "?lag" without a value is an invalid limit. */
+/* Returns the query parameter "lag", or NULL if it is absent. "?lag" without a value yields "", which is an
+ * invalid limit. */
 static const char *lag_of(const struct visit *v)
 {
         const char *value = NULL;
@@ -140,11 +145,11 @@ static enum MHD_Result answer_node(struct web *w, struct visit *v)
         return look(w, v, &view) ? reply_health(v, health_of_node(view)) : MHD_YES;
 }
 
-/* What havend is asked for each of these paths, and what of its answer is told. */
+/* The paths that return JSON from havend: the request to send, and the member of the response to return. */
 static const struct detail {
         const char *path;
         const char *request;
-        const char *member; /* NULL: all of it */
+        const char *member; /* NULL for the whole response */
         int64_t fresh_ms, patience_ms;
 } details[] = {
         {"/status", STATUS, "view", 500, 1000},
@@ -182,7 +187,8 @@ static bool has_director(const json_t *view)
         return false;
 }
 
-/* Asks havend up to three questions in turn. `kept` collects the answers, with null for a missing one. */
+/* Answers /metrics with up to three consecutive requests to havend. `v->kept` collects the responses across
+ * suspensions, with null for a missing one. */
 static enum MHD_Result answer_metrics(struct web *w, struct visit *v)
 {
         const json_t *view, *answer = NULL;
@@ -222,7 +228,8 @@ static enum MHD_Result answer_explain(struct web *w, struct visit *v)
         return reply_json(v->connection, answer);
 }
 
-/* What would happen if: without arguments for each node, else for one, or for a move. */
+/* Answers /foresee, which simulates the effect of a change. Without parameters, it simulates the failure and
+ * the standby of each node. The parameters select one node, or the move of a group. */
 static enum MHD_Result answer_foresee(struct web *w, struct visit *v)
 {
         static const char *const names[] = {"group", "node"};

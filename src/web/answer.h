@@ -1,4 +1,4 @@
-/* answer.h - one request of haven-web, judged and answered. */
+/* Authorizes and answers one HTTP request in haven-web. */
 #pragma once
 
 #include "base/ip.h"
@@ -8,18 +8,20 @@
 
 #include <microhttpd.h>
 
+/* The settings and the shared state of the HTTP server. */
 struct web {
         struct ask *ask;
         struct live *live;
         struct haven *haven;
         size_t own_count, host_count;
-        struct ip own[8]; /* where we listen */
+        struct ip own[8]; /* the addresses to listen on */
         struct client_rules rules;
-        char **host;             /* names that we may be called by */
-        uint16_t port, tls_port; /* 0: there is no TLS */
-        bool logins;             /* there are people who may log in, and then order */
+        char **host;             /* the host names that clients may use for this server */
+        uint16_t port, tls_port; /* `tls_port` is 0 without TLS */
+        bool logins;             /* a users file is configured, so users can log in and give commands */
 };
 
-/* Queues the answer, or lets the visit wait for it: then it is asked again. What of MHD_AccessHandlerCallback it returns.
- */
+/* Queues the response to a request. If the response depends on havend, suspends the connection instead; the
+ * function is then called again for the same visit. Returns the result for libmicrohttpd's
+ * MHD_AccessHandlerCallback. */
 enum MHD_Result web_answer(struct web *w, struct visit *v, const char *url, const char *method);

@@ -1,3 +1,5 @@
+/* Sends the requests of haven-web to havend, caches the responses, and suspends the HTTP connections that
+ * wait for them. */
 #include "web/ask.h"
 
 #include "base/text.h"
@@ -8,24 +10,26 @@
 #include <string.h>
 #include <unistd.h>
 
-#define QUESTIONS_MAX 24 /* kept or on their way; of the 32 places at havend's socket, others want some */
+/* Maximum number of cached or pending questions. havend's socket accepts 32 connections, and other clients
+ * need some of them. */
+#define QUESTIONS_MAX 24
 #define REQUEST_SIZE  512
 
 struct question {
-        char request[REQUEST_SIZE]; /* "": free */
+        char request[REQUEST_SIZE]; /* "" if the slot is unused */
         struct ask *ask;
-        struct wire wire; /* open while it is on its way */
-        instant due;      /* when it is given up; */
-        instant answered; /* or when it was settled */
-        json_t *events;   /* that have come of it */
-        json_t *answer;   /* NULL: there was none */
-        int visits;       /* that use it */
+        struct wire wire; /* open while the answer is pending */
+        instant due;      /* when a pending question times out */
+        instant answered; /* when the question was answered or abandoned */
+        json_t *events;   /* the events received so far */
+        json_t *answer;   /* NULL if there was no answer */
+        int visits;       /* number of visits that use this question */
 };
 
 struct ask {
         const char *run_dir;
         int wires;
-        unsigned long long beside; /* how many were */
+        unsigned long long beside; /* counter that gives each question of ask_beside() a unique name */
         struct visit *waiting;
         struct question question[QUESTIONS_MAX];
 };
@@ -35,7 +39,7 @@ static bool is_asked(const struct question *q)
         return q->wire.fd != -1;
 }
 
-/* Those who wait are answered. */
+/* Stores the answer, which may be NULL, and resumes the connections that wait for it. Consumes `answer`. */
 static void settle(struct question *q, json_t *answer)
 {
         struct visit **v = &q->ask->waiting;
@@ -94,7 +98,8 @@ struct ask *ask_new(const char *run_dir, int wires)
         return a;
 }
 
-/* The one that was asked before, or the place of the one that was answered longest ago. NULL: all are in use. */
+/* Returns the slot that holds this request, or else the unused slot with the oldest answer. Returns NULL if
+ * all slots are in use. */
 static struct question *find(struct ask *a, const char *request)
 {
         struct question *oldest = NULL;
@@ -110,7 +115,7 @@ static struct question *find(struct ask *a, const char *request)
         return oldest;
 }
 
-/* false: it is on its way, and the visit waits. */
+/* Gets the answer if it is available. Otherwise suspends the visit and returns false. */
 static bool take(struct question *q, struct visit *v, const json_t **ret_answer)
 {
         if (!is_asked(q)) {

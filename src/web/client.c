@@ -1,3 +1,5 @@
+/* Identifies the client of a request in haven-web. The X-Forwarded-* headers are believed only if the peer is
+ * a configured proxy. */
 #include "web/client.h"
 
 #include "base/text.h"
@@ -21,12 +23,13 @@ static bool contains(const struct networks *list, const struct ip *ip)
         return false;
 }
 
-/* A header can occur several times, and a proxy appends its values to those that it has received. */
+/* The values of the forwarding headers. A header can occur several times, and a proxy appends its values to
+ * those that it has received. */
 struct headers {
         bool any_forwarded;
-        const char *host, *protocol; /* the last element */
+        const char *host, *protocol; /* the last element of X-Forwarded-Host and of X-Forwarded-Proto */
         const struct networks *proxies;
-        struct ip client; /* the last address that is not a proxy; family 0: unknown */
+        struct ip client; /* the last address that is not a proxy; its family is 0 if it is unknown */
         bool client_named;
 };
 
@@ -37,7 +40,8 @@ static const char *last_element(const char *list)
         return comma ? comma + 1 + strspn(comma + 1, " \t") : list;
 }
 
-/* Accepts a port, and the IPv4-mapped form that a proxy with an IPv6 socket sends. Family 0: invalid. */
+/* Parses an address from X-Forwarded-For. Accepts a port, and the IPv4-mapped form that a proxy with an IPv6
+ * socket sends. Returns an address with family 0 if the text is invalid. */
 static struct ip parse_address(const char *element, size_t n)
 {
         char text[IP_TEXT + 16];
@@ -51,7 +55,8 @@ static struct ip parse_address(const char *element, size_t n)
         return ip_parse_endpoint(mapped ? text + 7 : text, &ip, &port) == 0 ? ip : (struct ip){0};
 }
 
-/* The client can forge the elements before its own address, so the last address that is not a proxy counts. */
+/* Finds the client in an X-Forwarded-For header. The client can forge the elements before its own address, so
+ * the last address that is not a proxy counts. */
 static void read_forwarded_for(struct headers *h, const char *list)
 {
         for (size_t n; list += strspn(list, ", \t"), (n = strcspn(list, ", \t")) > 0; list += n) {

@@ -1,4 +1,5 @@
-/* client.h - where a request comes from, directly or through a reverse proxy. */
+/* Determines where an HTTP request to haven-web comes from, directly or through a reverse proxy, and whether
+ * that client is trusted. */
 #pragma once
 
 #include "base/ip.h"
@@ -17,14 +18,16 @@ struct client_rules {
 };
 
 struct client {
-        char address[IP_TEXT]; /* for the log; that of the proxy if the proxy names no client */
-        bool trusted;          /* may read without a login */
-        bool forwarded;        /* by a proxy, which need not be a configured one */
-        bool secure;           /* the client uses TLS */
-        const char *host;      /* the host that the client has asked for, or NULL; valid during the request */
+        /* The client's address, for the log. This is the proxy's address if the proxy names no client. */
+        char address[IP_TEXT];
+        bool trusted;     /* may read without a login */
+        bool forwarded;   /* the request came through a proxy, which need not be a configured one */
+        bool secure;      /* the client uses TLS */
+        const char *host; /* the host that the client has asked for, or NULL; valid during the request */
 };
 
-/* Adds an address or "ADDRESS/BITS". False: it is invalid, or the list is full. */
+/* Adds an address or a network "ADDRESS/BITS" to the list. Returns false if the text is invalid or the list
+ * is full. */
 bool networks_add(struct networks *list, const char *text);
 
 struct client client_of(const struct client_rules *rules, struct MHD_Connection *c);

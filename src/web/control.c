@@ -1,3 +1,4 @@
+/* Handles logins and logouts in haven-web, and forwards the commands of authenticated users to havend. */
 #include "web/control.h"
 
 #include "base/log.h"
@@ -15,8 +16,9 @@ static const char *header(const struct visit *v, const char *name)
         return MHD_lookup_connection_value(v->connection, MHD_HEADER_KIND, name);
 }
 
-/* A foreign page can make a browser send a form with the cookie, but cannot set these headers. Sec-Fetch-Site is preferred
- * because it also works if a proxy replaces the Host header. */
+/* Returns true if the request comes from the dashboard itself. This prevents cross-site request forgery: a
+ * foreign page can make a browser send a form with the cookie, but cannot set these headers. Sec-Fetch-Site
+ * is preferred because it also works if a proxy replaces the Host header. */
 static bool is_own_page(const struct visit *v)
 {
         const char *site = header(v, "Sec-Fetch-Site"), *origin = header(v, "Origin"), *host = v->client.host;
@@ -61,7 +63,8 @@ static enum MHD_Result log_in(struct web *w, struct visit *v, const json_t *body
         return reply_cookie(v, session_begin(name));
 }
 
-/* havend validates the command, and accepts only those of request_is_daily(). */
+/* Forwards a command to havend in the user's name. havend validates the command, and accepts only those for
+ * which request_is_daily() is true. */
 static enum MHD_Result order(struct web *w, struct visit *v, json_t *body)
 {
         const json_t *answer = NULL;
@@ -80,7 +83,8 @@ static enum MHD_Result carry_out(struct web *w, struct visit *v, const char *url
 {
         if (strcmp(url, "/login") == 0)
                 return log_in(w, v, body);
-        if (!v->question && !identity_is_valid(&v->id)) /* a command that was sent gets its answer */
+        /* A command that has already been sent gets its answer, even if the login has ended since. */
+        if (!v->question && !identity_is_valid(&v->id))
                 return reply_line(v->connection, MHD_HTTP_UNAUTHORIZED, "log in first");
         if (strcmp(url, "/order") == 0)
                 return order(w, v, body);

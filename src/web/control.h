@@ -1,9 +1,10 @@
-/* control.h - what people change from the page: who they are, and where groups run. */
+/* The requests to haven-web that change something: logins, logouts, and commands such as moving a group. */
 #pragma once
 
 #include "web/answer.h"
 
-/* A POST: /login, /logout, /order. Requires TLS, and either the dashboard's own page or an API token. */
+/* Answers a POST request to /login, /logout or /order. The request must use TLS, and must either come from
+ * the dashboard's own page or carry an API token. */
 enum MHD_Result control_answer(struct web *w, struct visit *v, const char *url);
-/* Who looks, and whether and where one may log in. */
+/* Answers /me: the current user, and whether and on which port logins are possible. */
 enum MHD_Result control_me(struct web *w, struct visit *v);

@@ -1,3 +1,5 @@
+/* Evaluates the cluster status for the endpoints /node, /group/NAME/replica and /group/NAME/read-only of
+ * haven-web. */
 #include "web/health.h"
 
 #include "base/instant.h"
@@ -13,7 +15,7 @@
 
 struct lag_limit {
         span time;
-        int64_t amount; /* -1: no limit */
+        int64_t amount; /* lag in bytes or transactions; -1 for no limit */
         bool bytes;     /* the amount was given with a unit of size */
 };
 
@@ -68,7 +70,7 @@ static bool has_text(const json_t *object, const char *key, const char *text)
         return value && text && strcmp(value, text) == 0;
 }
 
-/* -1 if the member is missing. */
+/* Returns an integer member, or -1 if the member is missing. */
 static int64_t number_of(const json_t *object, const char *key)
 {
         const json_t *value = json_object_get(object, key);
@@ -107,8 +109,10 @@ static struct health_answer compare_lag(const json_t *copy, const struct lag_lim
                                                            : "asynchronous replica"};
 }
 
-/* A replica that is configured to lag serves only clients that state how much lag they accept. An amount of data does not
- * describe a delay, because a delayed replica has received what it has not applied yet. */
+/* Returns true if this is an asynchronous replica that the client accepts. Such a replica serves only clients
+ * that state how much lag they accept. For a delayed replica, that limit must be a duration: an amount of
+ * data says nothing about the delay, because the replica has already received the changes that it has not
+ * applied yet. */
 static bool accepts_asynchronous(const json_t *copy, const char *lag, const struct lag_limit *limit)
 {
         return json_is_true(json_object_get(copy, "asynchronous")) && lag &&
@@ -137,7 +141,8 @@ struct health_answer health_of_replica(const json_t *view, const char *group, co
         if (!has_text(copy, "role", "follows") ||
             !(json_is_true(json_object_get(copy, "counts")) || accepts_asynchronous(copy, lag, &limit)))
                 return unavailable("not a synchronous replica");
-        if (!lag && !json_object_get(view, "health")) /* havend is still of a release that reports no lag */
+        /* The running havend is of an earlier release that reports no lag. */
+        if (!lag && !json_object_get(view, "health"))
                 return (struct health_answer){MHD_HTTP_OK, "synchronous replica"};
         return compare_lag(copy, &limit);
 }

@@ -1,15 +1,20 @@
-/* health.h - the decision whether this node's replica may receive read queries. Has no side effects. */
+/* Decides the results of haven-web's health endpoints for load balancers: whether this node is usable, and
+ * whether its replica may receive read queries. Has no side effects. */
 #pragma once
 
 #include <jansson.h>
 
 struct health_answer {
-        unsigned status; /* of HTTP */
+        unsigned status; /* HTTP status code */
         const char *text;
 };
 
-/* `view` is the status of the cluster, or NULL if havend does not respond. `lag` is the client's limit, or NULL. */
+/* Returns status 200 if this node's replica in `group` may receive read queries. `view` is the cluster
+ * status, or NULL if havend does not respond. `lag` is the client's limit for the replication lag, or
+ * NULL. */
 struct health_answer health_of_replica(const json_t *view, const char *group, const char *lag);
+/* Returns status 200 if this node is online and has quorum. */
 struct health_answer health_of_node(const json_t *view);
-/* Status 400 if `lag` is neither NULL, a duration nor an amount; otherwise status 200. */
+/* Validates a limit for the replication lag. Returns status 200 if `lag` is NULL, a duration or an amount,
+ * and status 400 otherwise. */
 struct health_answer health_check_lag(const char *lag);

@@ -1,3 +1,4 @@
+/* Authenticates the requests of haven-web by their API token or session cookie. */
 #include "web/identity.h"
 
 #include "base/instant.h"
@@ -9,7 +10,8 @@
 
 #define LOGGED_PER_SECOND 5
 
-/* A proxy for single sign-on may forward a bearer token of its own, which is ignored. */
+/* Returns the API token of the request, or NULL. A bearer token without haven's prefix is ignored, because a
+ * single sign-on proxy may forward a token of its own. */
 static const char *api_token(struct MHD_Connection *c)
 {
         const char *value = MHD_lookup_connection_value(c, MHD_HEADER_KIND, "Authorization");
@@ -20,7 +22,8 @@ static const char *api_token(struct MHD_Connection *c)
         return strncmp(value, ACCOUNT_TOKEN_PREFIX, strlen(ACCOUNT_TOKEN_PREFIX)) == 0 ? value : NULL;
 }
 
-/* Tokens are rejected without a delay, so their log lines must be limited. */
+/* Logs a rejected token, with a rate limit. Tokens are rejected without a delay, so a client could otherwise
+ * flood the log. */
 static void log_rejection(const struct client *client, const char *why)
 {
         static instant period_end;

@@ -1,17 +1,18 @@
-/* identity.h - the account behind a request, proven by a session cookie or an API token. */
+/* The account behind a request to haven-web, as proven by a session cookie or an API token. */
 #pragma once
 
 #include "web/client.h"
 #include "web/session.h"
 
 struct identity {
-        char name[PERSON_NAME];      /* "": anonymous */
-        unsigned long long mark;     /* people_mark() */
-        char session[SESSION_TOKEN]; /* "": the request has an API token */
+        char name[PERSON_NAME];      /* "" for an anonymous request */
+        unsigned long long mark;     /* the result of people_mark() when the request arrived */
+        char session[SESSION_TOKEN]; /* the session token; "" for an API token or an anonymous request */
         const char *error;           /* why the API token of the request was rejected, or NULL */
 };
 
-/* Logs a rejected API token. */
+/* Authenticates a request. Logs a rejected API token. */
 struct identity identity_of(struct MHD_Connection *c, const struct client *client);
-/* False after a logout, and after the account has been changed or deleted. */
+/* Returns true if the identity is that of an account that is still logged in. Returns false after a logout,
+ * and after the account has been changed or deleted. */
 bool identity_is_valid(const struct identity *id);

@@ -1,3 +1,5 @@
+/* The reports from haven-web to haven-core, and the handover to a new haven-web, which is detected through a
+ * PID file. */
 #include "web/lifecycle.h"
 
 #include "base/instant.h"
@@ -24,7 +26,7 @@ static int pid_fd = -1;
 static char failure[240];
 static instant next_report;
 static bool core_gone;
-static instant deadline; /* for the successor, once haven-core is gone */
+static instant deadline; /* when to stop waiting for a successor, once haven-core is gone */
 
 void lifecycle_open(const char *run_dir)
 {
@@ -83,7 +85,7 @@ void lifecycle_core_gone(void)
         char byte;
         ssize_t n = recv(LIFECYCLE_FD, &byte, 1, MSG_DONTWAIT);
 
-        if (n == -1) /* ECONNRESET precedes the last packet if haven-core has left a report unread */
+        if (n == -1) /* ECONNRESET precedes the last packet if haven-core has left a report unread. */
                 n = recv(LIFECYCLE_FD, &byte, 1, MSG_DONTWAIT);
         core_gone = true;
         deadline = n > 0 ? INSTANT_LONG_AGO : instant_add(instant_now(), SUCCESSOR_TIMEOUT);

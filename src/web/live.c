@@ -1,3 +1,5 @@
+/* Subscribes to havend's status updates and events, and distributes them to the browsers that are connected
+ * to haven-web. */
 #include "web/live.h"
 
 #include "base/instant.h"
@@ -8,13 +10,15 @@
 #include <string.h>
 
 #define LISTENERS_MAX 64
-#define EVENTS_MAX    32 /* unsent, of one listener: the page sees by their numbers that some are missing */
-#define BLOCK         8192
-#define AGAIN         span_ms(500) /* until a havend that has gone is looked for */
-#define VIEW_MAX_AGE  span_s(3)    /* havend sends a view every second */
-#define LONGEST       span_s(300)  /* then the browser asks anew, and whether it still may is judged anew */
+/* Maximum number of unsent events per stream. The dashboard detects lost events by their numbers. */
+#define EVENTS_MAX   32
+#define BLOCK        8192
+#define AGAIN        span_ms(500) /* delay before reconnecting to havend */
+#define VIEW_MAX_AGE span_s(3) /* a cached status is stale after this time; havend sends one every second */
+/* Maximum duration of a stream. The browser then reconnects, and is authorized again. */
+#define LONGEST span_s(300)
 
-/* A message on its way to some of them. */
+/* A reference-counted message, shared by the streams that have not sent it yet. */
 struct message {
         int users;
         size_t n;
@@ -23,21 +27,21 @@ struct message {
 
 struct listener {
         struct live *live;
-        struct MHD_Connection *connection; /* NULL: free */
-        bool asleep;                       /* everything is sent */
+        struct MHD_Connection *connection; /* NULL if the slot is free */
+        bool asleep;                       /* the connection is suspended, because everything has been sent */
         instant end;
-        struct identity id; /* without a name if the client needs no login */
-        size_t sent;        /* of the first of: */
+        struct identity id; /* has no name if the client needs no login */
+        size_t sent;        /* bytes of `queue[0]` that have been sent */
         size_t count;
         struct message *queue[EVENTS_MAX + 1];
-        struct message *view; /* the newest, unsent; after what is queued */
+        struct message *view; /* the newest unsent status, which is sent after the queue */
 };
 
 struct live {
         const char *run_dir;
         int wires;
         struct wire views, events;
-        instant due; /* not before then, havend is asked anew */
+        instant due; /* earliest time for the next connection attempt */
         struct message *view;
         instant view_received;
         struct listener listener[LISTENERS_MAX];
@@ -57,10 +61,10 @@ static void drop(struct message *m)
                 free(m);
 }
 
-/* As a browser reads it. A line of JSON has no newline inside. */
+/* Formats a line as a server-sent event. A line of JSON contains no newline, so one data field suffices. */
 static struct message *message_new(const char *line, size_t n)
 {
-        /* a connection that ends is to be made again soon */
+        /* The field "retry" makes the browser reconnect quickly after the stream ends. */
         static const char before[] = "retry: 200\ndata: ", after[] = "\n\n";
         struct message *m = malloc(sizeof(*m) + sizeof(before) + n + sizeof(after));
 
@@ -120,7 +124,7 @@ static void close_wires(struct live *l)
         l->due = instant_add(instant_now(), AGAIN);
 }
 
-/* Browsers are told: what they show is of the past. */
+/* Handles the loss of havend, and notifies the browsers that their data is outdated. */
 static void on_end(void *user)
 {
         static const char lost[] = "{\"lost\":true}";
@@ -156,7 +160,7 @@ static void follow(struct live *l)
                 close_wires(l);
 }
 
-/* The next that is to be sent; NULL: it has everything. */
+/* Returns the next message for a stream, or NULL if everything has been sent. */
 static struct message *next(struct listener *l)
 {
         if (l->count == 0 && l->view) {

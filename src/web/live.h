@@ -1,6 +1,7 @@
-/* live.h - the cluster as it changes, for browsers (server-sent events): each message is a line of havend's, a view or an
- * event of this node. havend is followed once, while somebody listens, and never waits for a browser: who is slow gets
- * the newest view and misses those between. */
+/* The endpoint /live of haven-web, which streams changes to browsers as server-sent events. Each message is
+ * one line from havend: either the cluster status or an event of this node. All streams share one
+ * subscription to havend, which exists only while a browser is connected. havend never waits for a browser: a
+ * slow browser gets the newest status and misses those in between. */
 #pragma once
 
 #include "web/identity.h"
@@ -9,12 +10,14 @@
 
 struct live;
 
-/* `run_dir` must stay valid; `wires` as of wires_new(). NULL: no memory. */
+/* Creates the state for all streams. `run_dir` must stay valid, and `wires` is the result of wires_new().
+ * Returns NULL if out of memory. */
 struct live *live_new(const char *run_dir, int wires);
-/* What goes on as long as the browser listens; to be queued once. NULL: too many listen, or no memory. With `id`, the
- * stream ends when that login does. */
+/* Returns a streaming response, which the caller must queue exactly once. Returns NULL if there are too many
+ * streams or no memory. If `id` is not NULL, the stream ends when that login does. */
 struct MHD_Response *live_listen(struct live *l, struct MHD_Connection *c, const struct identity *id);
-/* Finds havend again. The time until it has something to do, in ms; -1: nothing. */
+/* Connects to havend if a stream needs it. Returns the time in ms until the next attempt, or -1 if none is
+ * needed. */
 int live_turn(struct live *l);
 /* Ends all streams; browsers then connect again. */
 void live_end(struct live *live);

@@ -1,12 +1,13 @@
-/* haven-web - health addresses, metrics and the page over HTTP, for haven-core, which starts it where the configuration has
- * a web section:
+/* The entry point of haven-web, which serves the health endpoints, the metrics and the dashboard over HTTP.
+ * haven-core starts it if the configuration has a `web` section:
  *
  *     haven-web -d RUN_DIR -p PORT [-a ADDRESS]... [-t TRUSTED]... [-x PROXY]... [-l no] [-n NAME]...
  *               [-s TLS_PORT -c CERTIFICATE -k KEY] [-u USERS]
  *
- * Descriptor 3 connects it to haven-core; see lifecycle.h. Strangers speak to it, so it has no privileges once it
- * listens; what they can make it hold is bounded, and havend is asked each question once in a while, however many
- * want the answer. One loop: the library waits for nobody and needs no thread. */
+ * Descriptor 3 connects the process to haven-core; see lifecycle.h. Untrusted clients can connect, so the
+ * process drops its privileges once it listens, and limits the resources that clients can make it hold.
+ * Responses from havend are cached (ask.h), so many clients cause no more load on havend than one. There is a
+ * single event loop, in which libmicrohttpd neither blocks nor needs a thread. */
 #include "base/log.h"
 #include "base/privilege.h"
 #include "base/text.h"
@@ -63,7 +64,8 @@ static bool read_arguments(struct server *s, int argc, char **argv)
         return good && w->host && s->run_dir && w->port && w->own_count;
 }
 
-/* Whom it becomes is nobody's friend: all that needs more is open before. */
+/* Opens everything that requires root, drops privileges, and then creates the remaining state. Returns 0 or a
+ * negative errno. */
 static int prepare(struct server *s)
 {
         s->secrets = s->web.tls_port || s->web.logins ? secrets_open(s->secret_path) : -1;

@@ -1,5 +1,6 @@
-/* Each state is a series of its own, 0 or 1: a number for a state is hard to use. Values that people write are quoted
- * as the format wants it. */
+/* Converts havend's JSON responses to Prometheus metrics for haven-web. Each state is a separate series with
+ * the value 0 or 1, because numeric state codes are hard to use in queries. Label values can come from
+ * operators, and are escaped as the format requires. */
 #include "web/metrics.h"
 
 #include <stdbool.h>
@@ -43,7 +44,8 @@ static void label(FILE *to, const char *before, const char *name, const char *va
         fputc('"', to);
 }
 
-/* "haven_NAME{A="x",B="y"} VALUE"; without `b`, one label. */
+/* Prints one sample in the form haven_NAME{A="x",B="y"} VALUE. If `b` is NULL, there is only one label; if
+ * `a` is also NULL, there is none. */
 static void line(FILE *to, const char *name, const char *a, const char *x, const char *b, const char *y,
                  double value)
 {
@@ -113,7 +115,7 @@ static void print_health(const json_t *view, FILE *to)
         begin(to, "health", "gauge", "The health of the cluster, as 'haven health' reports it.");
         for (const char *const *s = health_states; *s; s++)
                 line(to, "health", "state", *s, NULL, NULL, strcmp(health, *s) == 0);
-        if (!problems) /* a havend of an earlier release */
+        if (!problems) /* A havend of an earlier release reports no problems. */
                 return;
         begin(to, "problems", "gauge", "Number of confirmed problems in the cluster, by severity.");
         for (const char *const *s = severities; *s; s++)
@@ -176,7 +178,8 @@ static void print_links(const json_t *view, FILE *to)
         for_inner(json_object_get(view, "nodes"), "links", link_silent, to);
 }
 
-/* Of a group that runs everywhere: this node's place. */
+/* Returns true if the group is started on this node. For an `everywhere` group, this node's own instance
+ * counts. */
 static bool is_active(const json_t *view, const json_t *group)
 {
         const char *self = text(view, "self");
@@ -257,7 +260,8 @@ static void print_takeovers(const json_t *view, FILE *to)
         }
 }
 
-/* Names of nodes, with blanks between them. */
+/* Prints whether each group has failed on each node. The member "failed_on" is a space-separated list of node
+ * names. */
 static void print_failed(const json_t *view, FILE *to)
 {
         const json_t *group, *node;
@@ -403,7 +407,8 @@ static double server_up(const json_t *server)
                 return -1;
         if (!has_state(server, "drained"))
                 return !has_state(server, "down");
-        for (size_t i = 0; i < json_array_size(checks); i++) { /* draining hides the health in the state */
+        /* The state "drained" hides the server's health, so derive it from the checks. */
+        for (size_t i = 0; i < json_array_size(checks); i++) {
                 if (has_state(json_array_get(checks, i), "down"))
                         return 0;
                 if (!has_state(json_array_get(checks, i), "up"))
@@ -484,7 +489,8 @@ static void print_servers(const json_t *directors, FILE *to)
         }
 }
 
-/* Only an arbiter that holds a vote is contacted continuously. */
+/* Prints the arbiter's metrics. Only an arbiter that holds a vote is contacted continuously, so other types
+ * have none. */
 static void print_arbiter(const json_t *view, FILE *to)
 {
         const json_t *quorum = json_object_get(view, "quorum");

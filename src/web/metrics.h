@@ -1,7 +1,9 @@
-/* metrics.h - the status, the checks and the directors in Prometheus's text format 0.0.4. The last two may be NULL. */
+/* The endpoint /metrics of haven-web. */
 #pragma once
 
 #include <jansson.h>
 #include <stdio.h>
 
+/* Prints the cluster status, the health checks and the directors in the Prometheus text format 0.0.4.
+ * `checks` and `directors` may be NULL. */
 void metrics_print(const json_t *view, const json_t *checks, const json_t *directors, FILE *to);

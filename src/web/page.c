@@ -1,3 +1,5 @@
+/* The table of the dashboard's files in haven-web. page_files.inc lists the files, and page_files.S embeds
+ * their contents. */
 #include "web/page.h"
 
 #include "base/text.h"

@@ -1,4 +1,4 @@
-/* page.h - the page for browsers, as it was compiled in. */
+/* The files of the dashboard, which are compiled into haven-web. */
 #pragma once
 
 struct page_file {
@@ -6,5 +6,5 @@ struct page_file {
         const char *text, *end;
 };
 
-/* NULL: nothing of the page is there. */
+/* Returns the file for a URL path, or NULL if there is none. */
 const struct page_file *page_find(const char *address);

@@ -1,3 +1,4 @@
+/* Parses the users file of haven-web, and verifies passwords in child processes. */
 #include "web/people.h"
 
 #include "base/encoding.h"
@@ -17,8 +18,8 @@
 #include <unistd.h>
 
 #define PEOPLE_MAX 256
-#define TRIED_MAX  4 /* at once: each takes some memory, and all of a processor */
-#define WRONG_S    1 /* before the next may be tried in its place */
+#define TRIED_MAX  4 /* maximum concurrent verifications; each needs some memory and a whole CPU */
+#define WRONG_S    1 /* delay after a wrong password, during which its verification slot stays occupied */
 
 struct person {
         char name[PERSON_NAME];
@@ -119,7 +120,8 @@ static bool is_right(const char *hash, const char *password)
                sodium_memcmp(again, hash, strlen(hash)) == 0;
 }
 
-/* An unknown name takes as long as a known one. */
+/* Returns the password hash of an account. For an unknown name, computes a dummy hash and returns one that
+ * matches no password, so that the response time does not reveal which names exist. */
 static const char *hash_of(const char *name, char made[static crypto_pwhash_STRBYTES])
 {
         const struct person *p = find(name);
@@ -134,13 +136,14 @@ static void try_it(int fd, const char *name, const char *password, const char *c
         char made[crypto_pwhash_STRBYTES];
 
         dup2(fd, STDIN_FILENO);
-        close_range(STDERR_FILENO + 1, ~0U, 0); /* what the server closes meanwhile is to end */
+        /* Close inherited sockets, so that a connection really ends when the server closes it. */
+        close_range(STDERR_FILENO + 1, ~0U, 0);
         bool right = is_right(hash_of(name, made), password);
         const char *answer = right ? "{\"ok\":true}\n" : "{\"ok\":false}\n";
 
         if (!right && find(name))
                 log_warning("web: failed login from %s: wrong password for user %s", client, name);
-        else if (!right) /* the name might be a password in the wrong field */
+        else if (!right) /* Do not log the name, which might be a password typed into the wrong field. */
                 log_warning("web: failed login from %s: unknown user", client);
         if (!right)
                 sleep(WRONG_S);

@@ -1,3 +1,5 @@
+/* Builds the HTTP responses of haven-web. Every response passes through reply_response(), which adds the
+ * security headers. */
 #include "web/reply.h"
 
 #include <stdio.h>
@@ -22,7 +24,8 @@ enum MHD_Result reply_response(struct MHD_Connection *c, unsigned status, const 
         MHD_add_response_header(r, "Content-Security-Policy",
                                 strncmp(type, "text/html", 9) == 0 ? PAGE_MAY : REST_MAY);
         if (strcmp(type, "text/event-stream") == 0)
-                MHD_add_response_header(r, "X-Accel-Buffering", "no"); /* for nginx */
+                /* This header keeps nginx from buffering the stream. */
+                MHD_add_response_header(r, "X-Accel-Buffering", "no");
         if (status == MHD_HTTP_UNAUTHORIZED)
                 MHD_add_response_header(r, "WWW-Authenticate", "Bearer realm=\"haven\"");
         if (status == MHD_HTTP_METHOD_NOT_ALLOWED)

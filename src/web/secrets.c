@@ -1,3 +1,5 @@
+/* The root helper of haven-web, which polls the certificate, key and users files, and sends their contents
+ * over a socket pair. */
 #include "web/secrets.h"
 
 #include "base/privilege.h"
@@ -15,9 +17,11 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#define LOOK_MS 2000 /* certificates are replaced by links to others, which tell no one */
+/* Polling interval. Certificates are often replaced by changing a symbolic link, which a watch on the file
+ * would not report. */
+#define LOOK_MS 2000
 
-/* By which a change of a file is seen. */
+/* The file attributes by which a change is detected. */
 struct stamp {
         bool known;
         int error;
@@ -99,7 +103,8 @@ int secrets_open(const char *const path[static SECRETS])
         pid_t child = fork();
         if (child == 0) {
                 dup2(pair[1], STDIN_FILENO);
-                close_range(STDERR_FILENO + 1, ~0U, 0); /* ports and the sign of life of havend are not its */
+                /* The helper must not hold the listening sockets or the connection to haven-core. */
+                close_range(STDERR_FILENO + 1, ~0U, 0);
                 keep_reading();
                 keep_telling(STDIN_FILENO, path);
                 _exit(0);

@@ -1,5 +1,6 @@
-/* secrets.h - files that root alone may read, for a process that is not root any more: a companion that stays root reads
- * them when they change, and hands them on as they are. It hears nothing and parses nothing. */
+/* Gives the unprivileged haven-web access to files that only root may read: the certificate, its key and the
+ * users file. A helper process that stays root reads each file when it changes, and passes the contents on
+ * unmodified. The helper accepts no input and parses nothing. */
 #pragma once
 
 #include <stddef.h>
@@ -9,14 +10,17 @@
 
 enum secret { SECRET_CERTIFICATE, SECRET_KEY, SECRET_USERS, SECRETS };
 
+/* A message from the helper with the new contents of one file. */
 struct secret_news {
         int32_t which; /* enum secret */
-        int32_t error; /* errno: it could not be read, and what it held before goes on */
+        int32_t error; /* an errno if the file could not be read, otherwise 0 */
         char text[SECRET_MAX + 1];
 };
 
-/* Starts the companion, which ends when the descriptor is closed. The descriptor, readable when there is news; or a negative
- * errno. All files are news at first. */
+/* Starts the helper, which exits when the returned descriptor is closed. The descriptor is readable when a
+ * file has changed; every file is also sent once at the start. Entries of `path` may be NULL. Returns a
+ * negative errno on failure. */
 int secrets_open(const char *const path[static SECRETS]);
-/* The size of its text; -EAGAIN: there is none; another negative errno: the companion has ended. */
+/* Receives the next changed file without blocking. Returns the size of its text, -EAGAIN if there is none, or
+ * another negative errno if the helper has exited. */
 int secrets_next(int fd, struct secret_news *ret_news);

@@ -1,3 +1,5 @@
+/* The event loop of haven-web. It drives one libmicrohttpd server for each listening socket, and passes
+ * complete requests to answer.c. */
 #include "web/serve.h"
 
 #include "base/encoding.h"
@@ -20,15 +22,17 @@
 #define CONNECTION_MEMORY                                                                                    \
         32768 /* holds the request headers, with the cookies of other applications on the host */
 #define PATIENCE_S 5U
-#define DRAIN      span_ms(1500) /* longer than a health check waits for havend */
-#define MEET_MS    1000          /* a file that hangs keeps load balancers waiting no longer */
+/* Time allowed to finish requests during a handover. It is longer than a health check waits for havend. */
+#define DRAIN span_ms(1500)
+/* Maximum wait for the users file at startup, so that a hung read does not block load balancers. */
+#define MEET_MS 1000
 
-/* How many at one address, */
+/* Connection limits for each listening socket. Further connections are closed at once. */
 static const struct limits {
-        unsigned most, from_one;                      /* and from one client: more are closed at once */
-} plain_limits = {1000, 200}, tls_limits = {200, 50}; /* each takes a hundred times the memory */
+        unsigned most, from_one;                      /* in total, and from one client address */
+} plain_limits = {1000, 200}, tls_limits = {200, 50}; /* a TLS connection takes a hundred times the memory */
 
-/* What is sent to us is taken in up to a size, and what is too large is seen by its size. */
+/* Appends to the request body, and discards what does not fit. A full buffer marks the body as too large. */
 static void take_body(struct visit *v, const char *data, size_t n)
 {
         size_t room = sizeof(v->body) - v->body_size;
@@ -42,7 +46,7 @@ static enum MHD_Result on_request(void *user, struct MHD_Connection *c, const ch
 {
         struct visit *v = *begun;
 
-        if (!v) { /* the headers have come; an answer now would close the connection */
+        if (!v) { /* Only the headers have arrived. A response at this point would close the connection. */
                 *begun = v = calloc(1, sizeof(*v));
                 if (!v)
                         return MHD_NO;
@@ -69,7 +73,7 @@ static void on_completed(void *user, struct MHD_Connection *c, void **begun,
                 return;
         ask_forget(w->ask, v);
         json_decref(v->kept);
-        explicit_bzero(v->body, sizeof(v->body)); /* there may be a password in it */
+        explicit_bzero(v->body, sizeof(v->body)); /* The body may contain a password. */
         free(v);
         *begun = NULL;
 }
@@ -83,7 +87,7 @@ static int listen_at(const struct ip *ip, uint16_t port)
         if (fd == -1)
                 return -errno;
         setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on));
-        /* the haven-web of the core before this one may still be ending */
+        /* The previous haven-web may still be listening on this port. */
         setsockopt(fd, SOL_SOCKET, SO_REUSEPORT, &on, sizeof(on));
         setsockopt(fd, IPPROTO_IP, IP_FREEBIND, &on, sizeof(on));
         if (ip->family == AF_INET6)
@@ -154,7 +158,8 @@ static int next_timeout(struct server *s)
         return soonest;
 }
 
-/* One file has changed; a certificate and its key change one after the other. */
+/* Applies the new contents of one file. A certificate and its key arrive separately, so they may briefly not
+ * match. */
 static void take_secret(struct server *s, const struct secret_news *news)
 {
         static char *certificate, *key;
@@ -163,7 +168,7 @@ static void take_secret(struct server *s, const struct secret_news *news)
 
         s->met |= news->which == SECRET_USERS;
         if (news->which == SECRET_USERS && news->error == ENOENT) {
-                people_take(""); /* who deletes it wants nobody to have a login */
+                people_take(""); /* Deleting the file is taken as a request to disable all logins. */
                 log_warning(
                         "web: the password file %s is missing; all logins are disabled; create its entries with 'haven password NAME'",
                         path);
@@ -194,7 +199,8 @@ static void take_secret(struct server *s, const struct secret_news *news)
         }
 }
 
-/* False: who reads them has gone, and cannot be replaced from here. */
+/* Applies all pending file changes. Returns false if the helper has exited, because this unprivileged process
+ * cannot start another. */
 static bool take_secrets(struct server *s)
 {
         static struct secret_news news;
@@ -207,7 +213,9 @@ static bool take_secrets(struct server *s)
         return n == -EAGAIN || n == -EINTR;
 }
 
-/* Somebody is still logged in if his line in the file is as it was: nobody is told otherwise before that was read. */
+/* Waits for the users file before serving requests. A saved session is valid only if its account is
+ * unchanged, so it would otherwise be rejected until the file was read. Returns false if the helper has
+ * exited. */
 static bool meet(struct server *s)
 {
         struct pollfd news = {.fd = s->secrets, .events = POLLIN};
@@ -218,7 +226,7 @@ static bool meet(struct server *s)
         return true;
 }
 
-/* Waits for at most `limit_ms`, and handles what has arrived. False: the server cannot continue. */
+/* Waits for at most `limit_ms`, and handles what has arrived. Returns false if the server cannot continue. */
 static bool turn(struct server *s, struct pollfd *fds, int limit_ms)
 {
         if (poll(fds, s->count + 3, sooner(limit_ms, next_timeout(s))) == -1)

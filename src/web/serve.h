@@ -1,22 +1,24 @@
-/* serve.h - listens, and answers until havend is gone. */
+/* The listening sockets and the event loop of haven-web. */
 #pragma once
 
 #include "web/answer.h"
 
-#define SERVE_DAEMONS_MAX 16 /* of each address one in the clear, and one over TLS */
+#define SERVE_DAEMONS_MAX 16 /* one HTTP and one HTTPS server for each address */
 
 struct server {
         struct web web;
         const char *run_dir;
-        int wires;   /* conversations with havend, */
-        int secrets; /* and with who reads certificate, key and users; -1: none is wanted */
-        bool met;    /* the users were read, or could not be */
+        int wires; /* epoll descriptor for the connections to havend (wire.h) */
+        /* The socket to the helper that reads the certificate, key and users file; -1 if none is needed. */
+        int secrets;
+        bool met; /* the first attempt to read the users file has finished */
         const char *secret_path[3];
         size_t count;
         struct MHD_Daemon *daemon[SERVE_DAEMONS_MAX];
 };
 
-/* Listens at every address of its own, those that the machine does not have yet as well. False: at none. */
+/* Listens on every configured address, including those that the machine does not have yet. Returns false if
+ * no socket could be opened. */
 bool serve_open(struct server *s);
-/* Returns when the process must end; see lifecycle.h. */
+/* Runs the event loop. Returns when the process must end; see lifecycle.h. */
 void serve(struct server *s);

@@ -1,3 +1,5 @@
+/* The table of login sessions in haven-web, and its copy in a file, which preserves the sessions across a
+ * restart. */
 #include "web/session.h"
 
 #include "base/file.h"
@@ -16,22 +18,24 @@
 #define SESSIONS_MAX 64
 #define IDLE         span_s(3600L)
 #define LONGEST      span_s(12 * 3600L)
-#define COOKIE       "__Host-haven" /* such a name is taken over TLS alone, from this very host */
-#define BOOT         "/proc/sys/kernel/random/boot_id"
+/* Browsers accept a cookie with this prefix only over TLS, and only for this exact host. */
+#define COOKIE "__Host-haven"
+#define BOOT   "/proc/sys/kernel/random/boot_id"
 
-/* All of it stands in a file, too, so that the next haven-web goes on with it. */
+/* The session table. It is also written to a file, from which the next haven-web restores it. */
 static struct kept {
         char format[8];
-        char boot[40]; /* times are counted from it */
+        char boot[40]; /* the boot ID, because the times are relative to the boot */
         struct session session[SESSIONS_MAX];
 } kept = {.format = "logins1"};
 static struct session *const sessions = kept.session;
 /* Each server has its own cookie, because one reverse proxy can offer several nodes under one host name. */
 static char cookie[32] = COOKIE;
 static char path[PATH_SIZE];
-static int file = -1; /* -1: they end with this process */
+static int file = -1; /* -1 if sessions are not saved, and so end with this process */
 
-/* What cannot be kept must not come back, either: somebody may have logged out meanwhile. */
+/* Stops saving sessions, and empties the file. An outdated file must not be restored, because a user may have
+ * logged out in the meantime. */
 static void give_up(int error)
 {
         log_warning("web: cannot save sessions in %s: %s; users must log in again after haven-web "
@@ -48,7 +52,7 @@ static void keep(const void *part, size_t n)
 {
         off_t at = (const char *)part - (const char *)&kept;
 
-        errno = ENOSPC; /* where only some of it is written */
+        errno = ENOSPC; /* Report a short write as a full disk. */
         if (file != -1 && pwrite(file, part, n, at) != (ssize_t)n)
                 give_up(errno);
 }
@@ -71,7 +75,8 @@ void session_open(const char *run_dir)
                 kept = before;
         for (size_t i = 0; i < SESSIONS_MAX; i++)
                 sessions[i].token[sizeof(sessions[i].token) - 1] = sessions[i].name[PERSON_NAME - 1] = '\0';
-        keep(&kept, sizeof(kept)); /* whole: what is written over later needs no room */
+        /* Write the whole file now, so that later updates need no new disk space. */
+        keep(&kept, sizeof(kept));
 }
 
 static bool is_alive(const struct session *s, instant now)
@@ -111,7 +116,7 @@ struct session *session_of(struct MHD_Connection *c)
 {
         struct session *s = session_find(MHD_lookup_connection_value(c, MHD_COOKIE_KIND, cookie));
 
-        if (!s) /* a login from before an upgrade */
+        if (!s) /* Also accept the cookie name of an earlier release, for a login from before an upgrade. */
                 s = session_find(MHD_lookup_connection_value(c, MHD_COOKIE_KIND, COOKIE));
         if (s) {
                 s->used_us = instant_now().us;

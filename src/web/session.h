@@ -1,4 +1,5 @@
-/* session.h - who is logged in, by a cookie that a page cannot read. */
+/* The login sessions of haven-web. A session is identified by a cookie that scripts in a page cannot read
+ * (HttpOnly). */
 #pragma once
 
 #include "web/people.h"
@@ -8,21 +9,23 @@
 #define SESSION_TOKEN 65
 
 struct session {
-        char token[SESSION_TOKEN]; /* "": free */
+        char token[SESSION_TOKEN]; /* "" if the slot is free */
         char name[PERSON_NAME];
-        unsigned long long mark; /* of its person: another one, and it is over */
+        unsigned long long mark; /* people_mark() at login; the session ends when that value changes */
         long long begun_us, used_us;
 };
 
-/* Who had logged in at the haven-web before this one goes on: root alone can read the file, in the run directory, in which
- * that stands. To be called as root. */
+/* Opens the session file in the run directory, and restores the sessions of the previous haven-web. Only root
+ * can read the file, so call this function before dropping privileges. */
 void session_open(const char *run_dir);
-/* Adds what makes the browser remember it. NULL: there is no room, and no older one that could end. */
+/* Creates a session for the account `name`. If all slots are in use, the least recently used session ends.
+ * Never returns NULL. */
 struct session *session_begin(const char *name);
-/* Whose the connection is; NULL: nobody's, or its time is over. */
+/* Returns the session that the request's cookie names, and marks it as used. Returns NULL if there is none,
+ * or if it has expired. */
 struct session *session_of(struct MHD_Connection *c);
-/* NULL if the session has ended. Does not count as a use of the session. */
+/* Returns the session with this token, or NULL if it has ended. Does not count as a use of the session. */
 struct session *session_find(const char *token);
 void session_end(struct session *s);
-/* The value of Set-Cookie; NULL: forget it. */
+/* Formats the value of the Set-Cookie header. If `s` is NULL, the value deletes the cookie. */
 void session_cookie(const struct session *s, char *text, size_t size);

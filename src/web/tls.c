@@ -1,3 +1,4 @@
+/* Loads the TLS certificate and key of haven-web with GnuTLS, and supplies them to each handshake. */
 #include "web/tls.h"
 
 #include <gnutls/abstract.h>
@@ -6,7 +7,8 @@
 #include <string.h>
 
 #define CHAIN_MAX 10
-#define KEPT      4 /* a handshake that has begun may still use one of these */
+/* Number of certificates that are kept, because a handshake in progress may still use an older one. */
+#define KEPT 4
 
 struct identity {
         unsigned count;
@@ -15,7 +17,7 @@ struct identity {
 };
 
 static struct identity identities[KEPT];
-static unsigned newest; /* of them; the first is taken when none is there */
+static unsigned newest; /* index of the current certificate; initially that of an empty entry */
 
 static gnutls_datum_t datum(const char *text)
 {
@@ -31,7 +33,8 @@ static void forget(struct identity *i)
         *i = (struct identity){0};
 }
 
-/* Whether a server could use them: the library compares the two. */
+/* Has GnuTLS verify that the certificate and the key are valid and belong together. Returns 0 or a GnuTLS
+ * error code. */
 static int judge(const gnutls_datum_t *certificate, const gnutls_datum_t *key)
 {
         gnutls_certificate_credentials_t both;

@@ -1,4 +1,4 @@
-/* tls.h - the certificate that browsers are shown: replaced while connections go on. */
+/* The TLS certificate of haven-web, which can be replaced without interrupting connections. */
 #pragma once
 
 #include <stdbool.h>
@@ -6,9 +6,10 @@
 
 #include <microhttpd.h>
 
-/* The two belong together; until both are there nobody is served. False: they stay as they were, and `why` says what is
- * wrong. */
+/* Installs a certificate chain and its key, both in PEM format. No TLS handshake succeeds until the first
+ * call has. On failure, keeps the previous certificate, writes the reason to `why` and returns false. */
 bool tls_take(const char *certificate, const char *key, char *why, size_t size);
 bool tls_ready(void);
-/* For MHD_OPTION_HTTPS_CERT_CALLBACK, which has no place for an object of ours. */
+/* The callback for MHD_OPTION_HTTPS_CERT_CALLBACK. That callback has no user pointer, so this module keeps
+ * its state in static variables. */
 extern void *const tls_callback;

@@ -1,3 +1,4 @@
+/* Reads the responses of havend for haven-web without blocking, and splits them into lines. */
 #include "web/wire.h"
 
 #include "main/paths.h"
@@ -68,7 +69,7 @@ void wire_close(struct wire *w)
         w->used = w->room = 0;
 }
 
-/* Whether there is room for more. */
+/* Enlarges the buffer if it is full. Returns false if it cannot grow any further. */
 static bool grow(struct wire *w)
 {
         size_t room = w->room ? 2 * w->room : ROOM_FIRST;
@@ -83,7 +84,8 @@ static bool grow(struct wire *w)
         return true;
 }
 
-/* Gives away the whole lines. A function that is called may close the wire, and open it for another question. */
+/* Passes each complete line to the callback. `fresh` is the number of bytes just received. The callback may
+ * close the wire, and even reopen it for another request. */
 static void deliver(struct wire *w, size_t fresh)
 {
         size_t done = 0;
@@ -122,7 +124,7 @@ void wires_turn(int wires)
 
         for (int i = 0; i < n; i++) {
                 struct wire *w = event[i].data.ptr;
-                if (w->fd != -1) /* one before it may have closed it */
+                if (w->fd != -1) /* An earlier callback may have closed this wire. */
                         read_some(w);
         }
 }

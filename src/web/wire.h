@@ -1,31 +1,32 @@
-/* wire.h - conversations with havend by view.sock, none of which is waited for: one descriptor tells that any of them
- * has something to read. */
+/* Non-blocking, line-based connections ("wires") from haven-web to havend's socket view.sock. A single epoll
+ * descriptor reports when any of them has data to read. */
 #pragma once
 
 #include <stddef.h>
 
-#define WIRE_LINE_MAX (8 * 1024 * 1024) /* of an answer: a table of 10 000 servers has four */
+/* Maximum size of a response line. A table of 10,000 real servers takes 4 MiB. */
+#define WIRE_LINE_MAX (8 * 1024 * 1024)
 
 struct wire {
-        int fd; /* -1: closed */
-        /* One line, ended by a zero byte in place of its newline; may close the wire. */
+        int fd; /* -1 if closed */
+        /* Called for each line, with its newline replaced by a NUL. May close the wire. */
         void (*on_line)(void *user, char *line, size_t n);
-        /* havend has ended the conversation; the wire is closed already. */
+        /* Called when the connection has ended or failed. The wire is already closed. */
         void (*on_end)(void *user);
         void *user;
-        char *text; /* what has come of the next lines */
+        char *text; /* buffer for incomplete lines */
         size_t used, room;
 };
 
-/* Readable when wires_turn() has something to do. -1: no descriptor is left. */
+/* Returns an epoll descriptor that is readable when wires_turn() has work to do, or -1 on failure. */
 int wires_new(void);
-/* Reads what has come on all of them. */
+/* Reads the available data on all wires, and calls their callbacks. */
 void wires_turn(int wires);
 
-/* Asks `request`, lines with their newlines. The wire is closed before, and its functions are set. 0, or a negative
- * errno. */
+/* Connects to havend and sends `request`, which consists of complete lines. The wire must be closed, and its
+ * callbacks must be set. Returns 0 or a negative errno. */
 int wire_open(struct wire *w, int wires, const char *run_dir, const char *request);
-/* The same with who is at the other end of a socket already; takes it over. */
+/* Like wire_open(), but uses a socket that is already connected. Takes ownership of `fd`. */
 int wire_take(struct wire *w, int wires, int fd);
-/* Safe to repeat. */
+/* Closes the wire. Safe to call on a closed wire. */
 void wire_close(struct wire *w);
