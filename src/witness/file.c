@@ -1,12 +1,17 @@
-/* STATE_DIR/CLUSTER.witness, big-endian:
+/* The persistent state of haven-witness. Each cluster has a file STATE_DIR/CLUSTER.witness with this
+ * big-endian format:
  *
- *   magic u32 "HVWT" · version u8 · term u32 · vote u32 · version of the document (term u32, author u8, n
- * u32) · length u32 and bytes of the document · BLAKE2b of everything before, 16 bytes
+ *     magic u32 "HVWT", version u8
+ *     term u32, vote u32
+ *     version of the replicated state (term u32, author u8, n u32)
+ *     length u32 and bytes of the replicated state
+ *     BLAKE2b of all preceding bytes, 16 bytes
  *
- * Where nothing stands between version and BLAKE2b, what did was older than what had been told.
+ * A file with nothing between the version byte and the hash records that the witness has discarded its state,
+ * because the state was older than what the witness had already reported.
  *
- * A witness without it has no vote until it is readmitted (rules.md rule 6); a new one begins so as well.
- */
+ * A witness without valid state cannot vote until the leader readmits it (rules.md rule 6). A new witness
+ * starts in the same way. */
 #include "witness/witness.h"
 
 #include "base/bytes.h"
@@ -25,7 +30,8 @@
 #define FILE_HASH    WITNESS_FILE_HASH
 #define FILE_BYTES   WITNESS_FILE_BYTES
 
-/* In the directory we stand in: whoever we have become need not be let through the ones above it. */
+/* Returns the file name relative to the working directory. The unprivileged user may lack permission to
+ * traverse the parent directories. */
 static const char *file_name(const struct served *s, char name[static WITNESS_FILE_NAME])
 {
         snprintf(name, WITNESS_FILE_NAME, "%s.witness", s->name);
@@ -59,7 +65,7 @@ static size_t encode(const struct witness_kept *k, uint8_t bytes[static FILE_BYT
         return (size_t)(w.at - bytes) + FILE_HASH;
 }
 
-/* NULL, or what is wrong. */
+/* Returns NULL on success, and otherwise an error message. */
 static const char *decode(const uint8_t *bytes, size_t n, struct witness_kept *ret_kept)
 {
         struct witness_kept *k = ret_kept;
@@ -149,5 +155,5 @@ void witness_file_save(struct witness_process *p, struct served *s, void (*done)
         w->n = encode(&s->witness.kept, w->bytes);
         w->work.data = s;
         int error = uv_queue_work(p->loop, &w->work, on_thread, on_written);
-        assert(error == 0); /* it only fails without a function */
+        assert(error == 0); /* It fails only if the work function is NULL. */
 }

@@ -1,4 +1,5 @@
-/* haven-witness: what `havend --witness` becomes. */
+/* The haven-witness program, which `havend --witness` executes. It is a quorum tiebreaker for one or more
+ * clusters. This file parses the options, prepares the directories and sockets, and drops privileges. */
 #include "witness/witness.h"
 
 #include "base/log.h"
@@ -117,7 +118,8 @@ static int drop_privileges(void)
         return error;
 }
 
-/* The directory is made and given away while we still are root. */
+/* Creates the directories, enters the state directory and gives it to the unprivileged user. Must be called
+ * before privileges are dropped. */
 static int own_directories(struct witness_process *p)
 {
         uid_t uid;
@@ -156,7 +158,7 @@ static int own_files(struct witness_process *p)
 
 static void begin_serving(struct witness_process *p)
 {
-        static struct witness_kept kept; /* large; there is one thread */
+        static struct witness_kept kept; /* Static because it is large; only one thread runs this. */
         uint64_t life;
 
         for (size_t i = 0; i < p->served_count; i++) {
@@ -212,7 +214,7 @@ static int start(struct witness_process *p)
         if (error)
                 log_error("%s: %s", p->state_dir, strerror(-error));
         if (!error)
-                error = open_api(p); /* as root: its directory is root's */
+                error = open_api(p); /* Needs root, which owns the run directory. */
         if (!error)
                 error = witness_listen(p);
         if (!error)
@@ -245,7 +247,7 @@ int main(int argc, char **argv)
         for (size_t i = 0; i < p->served_count; i++)
                 while (p->served[i].writing.busy)
                         uv_run(p->loop, UV_RUN_ONCE);
-        api_free(p->api); /* the socket's file stays for the unit: we may not remove it any more */
+        api_free(p->api); /* The socket file remains, because only root can remove it. */
         uv_run(p->loop, UV_RUN_NOWAIT);
         for (size_t i = 0; i < p->served_count; i++) {
                 witness_serve_end(&p->served[i]);

@@ -1,4 +1,5 @@
-/* Questions come in, answers go out. */
+/* The network part of haven-witness. It receives requests over UDP, and sends each answer once the state that
+ * it depends on is on disk. */
 #include "witness/witness.h"
 
 #include "base/bytes.h"
@@ -22,7 +23,8 @@ static const char *advice(enum packet_refusal why)
                        : "";
 }
 
-/* The first of each kind is logged: a name or a key that differs is found on this machine alone. */
+/* Counts a rejected packet, and logs the first one for each reason. A wrong cluster name or key can be
+ * diagnosed only on this machine. */
 static void refuse(struct witness_process *p, enum packet_refusal why, const struct sockaddr *from)
 {
         struct witness_refused *r = &p->refused[why];
@@ -35,8 +37,9 @@ static void refuse(struct witness_process *p, enum packet_refusal why, const str
                             advice(why));
 }
 
-/* Answers a request that has the name of a served cluster but an unknown key. The notice is an empty body under this
- * witness's key, so the node finds an unknown key too. It is shorter than the request, and is never answered itself. */
+/* Answers a request that has the name of a served cluster but an unknown key. The reply is an empty body
+ * under this witness's key, so the node sees an unknown key too. The reply is shorter than the request, and
+ * is never answered itself. */
 static void send_key_notice(struct served *s, uv_udp_t *udp, const struct sockaddr *to, size_t request_size)
 {
         uint8_t packet[PACKET_HEADER + PACKET_TAG];
@@ -54,7 +57,7 @@ static void send_key_notice(struct served *s, uv_udp_t *udp, const struct sockad
                 (void)uv_udp_try_send(udp, &buffer, 1, to);
 }
 
-/* The clear header names the cluster: magic u32, version u8, cluster u32. */
+/* Finds the cluster of a packet from its unencrypted header: magic u32, version u8, cluster u32. */
 static struct served *find(struct witness_process *p, const uint8_t *packet, size_t n)
 {
         struct reader r;
@@ -69,7 +72,7 @@ static struct served *find(struct witness_process *p, const uint8_t *packet, siz
         return NULL;
 }
 
-/* A cluster that asks without end must not keep others from being answered. */
+/* Applies a token bucket rate limit, so that a flood from one cluster cannot starve the others. */
 static bool may_ask(struct served *s, instant now)
 {
         int64_t most = SECOND_US * WITNESS_BURST / WITNESS_RATE, each = SECOND_US / WITNESS_RATE;
@@ -99,7 +102,8 @@ static void note_change(const struct served *s)
                 log_info("%s: this witness voted for a node in leader election %u", s->name, is->term);
 }
 
-/* As it is now: what it says of times is conservative when it leaves later. */
+/* Encodes and encrypts the answer. It may be sent later, which only makes the times in it more
+ * conservative. */
 static void answer_make(struct witness_process *p, struct served *s, uv_udp_t *udp, const struct sockaddr *to,
                         const struct witness_answer *a)
 {
@@ -120,11 +124,12 @@ static void answer_send(struct served *s)
         uv_buf_t buffer = uv_buf_init((char *)s->answer.packet, (unsigned)s->answer.n);
 
         if (s->answer.n)
-                (void)uv_udp_try_send(s->answer.udp, &buffer, 1,
-                                      (struct sockaddr *)&s->answer.to); /* what is lost is asked again */
+                /* Ignore errors, because the node repeats an unanswered request. */
+                (void)uv_udp_try_send(s->answer.udp, &buffer, 1, (struct sockaddr *)&s->answer.to);
 }
 
-/* Replaces a response that could not be stored. Sequence number 0 matches no request, so it promises nothing. */
+/* Reports a storage error instead of an answer whose state could not be saved. Sequence number 0 matches no
+ * request, so this reply promises nothing. */
 static void send_storage_notice(struct served *s, int error)
 {
         const struct witness_answer notice = {
@@ -139,7 +144,7 @@ static void serve_waiting(struct served *s);
 
 static void on_saved(struct served *s, int error)
 {
-        if (error == 0) { /* what is not on disk was never promised */
+        if (error == 0) { /* An answer may be sent only once its state is on disk. */
                 s->witness.dirty = false;
                 note_change(s);
                 answer_send(s);
@@ -177,7 +182,7 @@ static void serve(struct witness_process *p, struct served *s, uv_udp_t *udp, co
                 answer_send(s);
 }
 
-/* A disk that takes its time must not make a cluster forget who asked meanwhile. */
+/* Queues a request that arrives during a write, so that a slow disk does not cause requests to be lost. */
 static void wait_for_turn(struct witness_process *p, struct served *s, uv_udp_t *udp,
                           const struct sockaddr *from, size_t n)
 {
@@ -228,7 +233,8 @@ static void on_packet(uv_udp_t *udp, ssize_t n, const uv_buf_t *buffer, const st
                 return;
         }
         struct served *s = find(p, packet, (size_t)n);
-        /* no cluster of ours: the first one's seal names the reason, which may be another than that */
+        /* For an unknown cluster, try the first cluster's key to get the precise reason, which need not be
+         * the cluster name. */
         enum packet_refusal why =
                 seal_open(s ? &s->seal : &p->served[0].seal, packet, (size_t)n, p->body, &length);
         if (why == PACKET_ACCEPTED)
@@ -281,7 +287,7 @@ int witness_listen(struct witness_process *p)
                 error = listen_on(p, &p->config.address[i]);
         if (p->config.address_count > 0)
                 return error;
-        int error6 = listen_on(p, &any[0]); /* a machine may have one family only */
+        int error6 = listen_on(p, &any[0]); /* A machine may support only one address family. */
         int error4 = listen_on(p, &any[1]);
         return error4 && error6 ? error4 : 0;
 }

@@ -1,6 +1,6 @@
-/* Tests periodically that the state directory is writable. In normal operation the witness writes nothing, so a full or
- * read-only file system would otherwise be noticed only when a vote is needed. The test uses a file of its own, and no
- * response waits for it. */
+/* Tests periodically that the state directory of haven-witness is writable. In normal operation the witness
+ * writes nothing, so a full or read-only file system would otherwise be noticed only when a vote is needed.
+ * The test uses a file of its own, and no response waits for it. */
 #include "witness/witness.h"
 
 #include "base/file.h"

@@ -1,4 +1,4 @@
-/* What a witness tells of itself, for `haven status`. */
+/* Builds the status report that haven-witness returns to `haven status`. */
 #include "witness/witness.h"
 
 #include <assert.h>

@@ -1,7 +1,8 @@
-/* witness.h - the process of a witness: it serves many clusters, runs nothing, and is nobody in particular.
+/* Internal header of the haven-witness program. The witness votes in many clusters, runs no resources, and
+ * has no privileges.
  *
- * src/cluster/witness.c judges; this opens seals, keeps what was promised on disk before an answer leaves,
- * counts what it refuses, and tells about itself on a control socket. For the files witness*.c only. */
+ * src/cluster/witness.c decides how to vote. The code in this directory decrypts requests, saves each promise
+ * to disk before the answer is sent, counts rejected packets, and reports its status on a control socket. */
 #pragma once
 
 #include "api/api.h"
@@ -13,65 +14,67 @@
 
 #include <uv.h>
 
-#define WITNESS_RATE                                                                                         \
-        500 /* questions a second of one cluster: sixteen nodes of the quickest profile ask less */
+/* Requests per second and cluster. Sixteen nodes with the fastest heartbeat timing send fewer. */
+#define WITNESS_RATE  500
 #define WITNESS_BURST 200
 
-#define WITNESS_KEY_NOTICES 32 /* per second and cluster */
+#define WITNESS_KEY_NOTICES 32 /* Replies about an unknown key, per second and cluster. */
 
-/* Packets that were not judged. */
+/* The packets that were rejected for one reason. */
 struct witness_refused {
         uint64_t count;
-        char from[IP_TEXT]; /* the last one */
+        char from[IP_TEXT]; /* Sender of the last one. */
 };
 
 #define WITNESS_FILE_HASH  16
 #define WITNESS_FILE_BYTES (64 + DOCUMENT_BYTES_MAX + WITNESS_FILE_HASH)
 #define WITNESS_FILE_NAME  (NAME_SIZE + 8)
 
-/* What is being written to a cluster's file, in a thread: the loop goes on with the other clusters. */
+/* A write of a cluster's state file. It runs in a worker thread, so that the event loop can serve the other
+ * clusters. */
 struct witness_writing {
         uv_work_t work;
-        bool busy; /* all below is the thread's */
+        bool busy; /* While set, the worker thread owns the members below. */
         char name[WITNESS_FILE_NAME];
         size_t n;
         uint8_t bytes[WITNESS_FILE_BYTES];
         int error;
 };
 
-/* Questions that came while the answer to another of their cluster was not on disk. More of them are asked
- * again. */
+/* Maximum number of requests that are queued while their cluster's state is being written. Further requests
+ * are dropped, and the nodes repeat them. */
 #define WITNESS_WAITING_MAX 4
 
 struct witness_waiting {
         uv_udp_t *udp;
         struct sockaddr_storage from;
         size_t n;
-        uint8_t *body; /* sealed no more; ours to free */
+        uint8_t *body; /* The decrypted body, owned by this entry. */
 };
 
+/* One cluster that the witness serves. */
 struct served {
         char name[NAME_SIZE];
         struct seal seal;
         struct witness witness;
-        char trouble[128]; /* with its file; "" none */
+        char trouble[128]; /* The error of the last write of its file, or empty. */
         uint64_t asked, old, too_many;
-        instant last; /* question */
+        instant last; /* Time of the last request. */
         instant refilled;
-        int64_t tokens_us;         /* room for questions, in microseconds of the rate */
-        instant key_notices_since; /* the start of the second in which key_notices were sent */
+        int64_t tokens_us;         /* Rate limit credit, in microseconds. */
+        instant key_notices_since; /* Start of the second that `key_notices` counts. */
         unsigned key_notices;
         struct witness_process *process;
         struct witness_writing writing;
         void (*written)(struct served *s, int error);
-        struct { /* what it promises once it is written */
+        struct { /* The answer to send once the state is on disk. */
                 uv_udp_t *udp;
                 struct sockaddr_storage to;
                 size_t n;
                 uint8_t packet[PACKET_MAX];
                 bool was_voter;
                 uint32_t was_term, was_vote;
-                uint32_t node; /* the recipient */
+                uint32_t node; /* The recipient. */
                 struct incarnation incarnation;
         } answer;
         size_t waiting_count;
@@ -83,9 +86,9 @@ struct witness_storage_check {
         uv_work_t work;
         bool busy;
         instant started;
-        size_t size; /* this member and the next belong to the worker thread while the test is busy */
+        size_t size; /* `size` and `result` belong to the worker thread while `busy` is set. */
         int result;
-        int error; /* of the latest finished test: 0 or a negative errno */
+        int error; /* Result of the latest finished test: 0 or a negative errno. */
 };
 
 struct witness_process {
@@ -104,25 +107,25 @@ struct witness_process {
         uint8_t body[PACKET_BODY_MAX], answer[PACKET_BODY_MAX], input[PACKET_MAX];
 };
 
-/* serve.c */
+/* Opens the UDP sockets and starts serving. Returns 0 or a negative errno. */
 int witness_listen(struct witness_process *p);
-/* When no write is under way any more. */
+/* Frees the queued requests. Call this only when no write is in progress. */
 void witness_serve_end(struct served *s);
 
-/* file.c */
-/* What stands on disk for this cluster; all zero, with the reason in s->trouble, if that is nothing valid. */
+/* Loads the cluster's saved state into `s->witness.kept`. If there is no valid state, zeroes it and logs the
+ * reason. */
 void witness_file_load(struct witness_process *p, struct served *s);
-/* Begins to write what is to be kept; `done` is called from the loop, with 0 or a negative errno (then the
- * reason is in s->trouble). Not while a write of this cluster is under way. */
+/* Starts saving the cluster's state. `done` is called from the event loop with 0, or with a negative errno
+ * and the reason in `s->trouble`. Must not be called while a write for this cluster is in progress. */
 void witness_file_save(struct witness_process *p, struct served *s,
                        void (*done)(struct served *s, int error));
 
-/* storage_check.c */
+/* Starts the periodic write test of the state directory. */
 void witness_storage_check_start(struct witness_process *p);
-/* Waits for a running test. The loop must run once more. */
+/* Waits for a running test and stops the timer. The event loop must run once more. */
 void witness_storage_check_stop(struct witness_process *p);
-/* Why a vote could not be stored now: a negative errno, or 0. */
+/* Returns 0 if a vote could be stored at present, and otherwise a negative errno. */
 int witness_storage_error(const struct witness_process *p, instant now);
 
-/* view.c */
+/* Returns the status report as a new JSON object. `user` is the struct witness_process. */
 json_t *witness_report(void *user);
