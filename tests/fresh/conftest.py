@@ -2,6 +2,7 @@ import pytest
 from lab import Lab
 from lab.fixtures import lab, pytest_addoption, pytest_configure  # noqa: F401
 from lab.tools import ROOT, run
+from packages import make_packages, make_server_root
 from root import CLONE, HASTY, make_root, starts, typed
 from server import BARE
 
@@ -16,3 +17,17 @@ def installed(request):
         typed(root, "CFLAGS=" + HASTY, "make", "-C", CLONE, "install")
         assert starts(root) == before, "nothing more starts at boot"
         yield root
+
+
+@pytest.fixture(scope="session")
+def packages(request, installed):
+    """The Debian packages of the clone: make_packages()."""
+    with Lab(keep=request.config.getoption("--keep")) as made:
+        yield make_packages(made, installed)
+
+
+@pytest.fixture(scope="session")
+def server_root(request, packages):
+    """A root on which the packages can be installed: make_server_root(). Tests change copies of it."""
+    with Lab(keep=request.config.getoption("--keep")) as made:
+        yield make_server_root(made, packages["now"])

@@ -2,7 +2,11 @@
 foreach name, codename : {'12': 'bookworm', '13': 'trixie'}
   fresh_env = lab_env # a copy
   fresh_env.set('HAVEN_DEBIAN', codename)
-  test('fresh-debian-' + name, find_program('run'), args: files('test_install.py', 'test_package.py'), suite: ['lab', 'fresh'],
+  fresh_tests = files('test_install.py', 'test_package.py')
+  if codename == 'bookworm'
+    fresh_tests += files('test_ansible.py')
+  endif
+  test('fresh-debian-' + name, find_program('run'), args: fresh_tests, suite: ['lab', 'fresh'],
        env: fresh_env, timeout: 7200, depends: lab_tools)
 endforeach
 
