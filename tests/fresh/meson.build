@@ -12,5 +12,7 @@ endforeach
 
 cross_env = lab_env # a copy
 cross_env.set('HAVEN_DEBIAN', 'trixie')
-test('fresh-cross', find_program('run'), args: files('test_cross.py'), suite: ['lab', 'fresh'], env: cross_env, timeout: 7200,
-     depends: lab_tools, priority: 1)
+foreach architecture, priority : {'arm64': 1, 'i386': -1} # the longest first, the shortest last
+  test('fresh-cross-' + architecture, find_program('run'), args: [files('test_cross.py'), '-k', architecture], suite: ['lab', 'fresh'],
+       env: cross_env, timeout: 7200, depends: lab_tools, priority: priority)
+endforeach
