@@ -303,8 +303,9 @@ _/run/haven/running.conf_
 	cases, haven-core reads _running.conf_ instead and logs an event:
 
 	- haven-core was restarted after a crash, and a group that runs on this node is missing from the configuration file.
-	- havend was restarted after a crash, and a group with *exclusive = data* that might still run on this node is missing from the
-	  configuration file.
+	- A group with *exclusive = data* runs on this node, or might still run after a crash of havend, and the configuration file lacks
+	  the group, or removes or changes one of its resources other than a virtual IP. This also applies to *haven restart*. Use *haven
+	  reload* to apply the change, because a reload stops the previous resource first.
 	- The cluster is in maintenance mode, and the configuration file would change the resources of a group on this node.
 
 _/run/haven/unconfirmed.conf_

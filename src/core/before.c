@@ -15,6 +15,7 @@
 #include "cluster/maintenance.h"
 #include "config/secret.h"
 #include "main/state.h"
+#include "resource/kind.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -97,23 +98,56 @@ static bool is_or_was_on(const struct document *d, const struct assignment *a, u
         return found;
 }
 
-/* Whether the file lacks a data group that the previous havend may have left running. This havend would not stop such a group, but
- * would keep the watchdog from resetting the machine (rule 15). `path` does not exist after a reboot or a clean shutdown. */
+static bool has_resource(const struct config_group *g, const struct config_resource *r)
+{
+        for (size_t i = 0; i < g->resource_count; i++)
+                if (resource_config_is(&g->resource[i], r) && strcmp(g->resource[i].data, r->data) == 0)
+                        return true;
+        return false;
+}
+
+/* Returns whether a haven-core with `config` could stop everything that runs as the group `old`. Virtual IPs
+ * need not be in `config`, because they expire with the lease. */
+static bool can_stop(const struct config *config, const struct config_group *old)
+{
+        int g = config_find_group(config, old->name);
+
+        for (size_t i = 0; g >= 0 && i < old->resource_count; i++)
+                if (old->resource[i].kind != RESOURCE_ADDRESS &&
+                    !has_resource(&config->group[g], &old->resource[i]))
+                        return false;
+        return g >= 0;
+}
+
+static bool runs_here(const struct ledger *l, uint32_t group_id)
+{
+        for (size_t i = 0; i < GROUPS_MAX; i++)
+                if (l->group[i].group == group_id && l->group[i].hold > HOLD_WARM)
+                        return true;
+        return false;
+}
+
+/* Returns whether the file lacks a data group, or a resource of one, that the previous haven-core may have
+ * left running. This haven-core would never stop that resource, but would report the group as released and
+ * keep the watchdog from resetting the machine (rule 15). After a crash of havend, the shared memory is new,
+ * so only the persistent state shows what may run. `path` does not exist after a reboot or a clean shutdown. */
 static bool lacks_leftover_data(const struct core *core, const char *path)
 {
         char text[STATE_TEXT];
         struct state s;
-        bool good, lacks = false;
+        const struct ledger *l = core->inherited.ledger;
+        bool good, lacks = false, first = l->core <= 1;
 
-        if (access(path, F_OK) == -1 || state_load(core->options.state_dir, &s, text) != 0)
+        if (access(path, F_OK) == -1 || (first && state_load(core->options.state_dir, &s, text) != 0))
                 return false;
         struct config *before = config_load_at_start(path, ignore_mistake, NULL, &good);
         for (size_t i = 0; before && i < before->group_count; i++) {
                 const struct config_group *g = &before->group[i];
-                const struct assignment *a = document_group_const(&s.document, g->id);
-                lacks |= a && g->exclusive == EXCLUSIVE_DATA &&
-                         config_find_group(core->config, g->name) < 0 &&
-                         is_or_was_on(&s.document, a, core->config->node[core->self].id);
+                if (g->exclusive != EXCLUSIVE_DATA || can_stop(core->config, g))
+                        continue;
+                const struct assignment *a = first ? document_group_const(&s.document, g->id) : NULL;
+                lacks |= a ? is_or_was_on(&s.document, a, core->config->node[core->self].id)
+                           : runs_here(l, g->id);
         }
         config_free(before);
         return lacks;
@@ -137,7 +171,8 @@ void core_before_choose(struct core *core)
         /* If the saved configuration does not match the running groups either, the configuration file stays
          * in effect. The supervisor then stops the unknown groups when the lease expires. */
         if (path_join(core->options.run_dir, PATH_RUNNING, path) == 0 &&
-            (!names_what_runs(core->config, l) || is_changed_in_maintenance(core, path)))
+            (!names_what_runs(core->config, l) || is_changed_in_maintenance(core, path) ||
+             lacks_leftover_data(core, path)))
                 core->file_refused = go_on_with(core, path);
 }
 

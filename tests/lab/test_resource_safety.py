@@ -174,6 +174,27 @@ def test_maintenance_refuses_a_reload_and_ends_with_one_instance(agent_pair):
     wait_for(lambda: "start two" in sh(c, "alpha", "cat /run/thing/calls"), 90, "the reload is accepted")
 
 
+@pytest.mark.parametrize("how", ["havend crashes", "haven-core crashes", "haven restart"])
+def test_a_resource_that_was_changed_in_the_file_is_not_forgotten(agent_pair, how):
+    c = agent_pair
+    alpha = c["alpha"]
+    c.start()
+    c.wait_group("db", "alpha")
+    c.configure("alpha", c.text.replace("word = one", "word = two"))
+    sh(c, "alpha", ": >/run/thing/calls")
+    if how == "havend crashes":
+        alpha.kill_all()
+        alpha.start()
+    elif how == "haven-core crashes":
+        alpha.kill("core")
+    else:
+        alpha.haven("restart")
+    wait_for(lambda: alpha.status() and "the previous configuration stays in effect" in events(alpha), 60, "the file is refused")
+    alpha.stop()
+    calls = sh(c, "alpha", "cat /run/thing/calls")
+    assert "stop one" in calls and "two" not in calls, calls
+
+
 def test_a_group_that_was_removed_from_the_file_is_stopped_after_a_crash(agent_pair):
     c = agent_pair
     alpha = c["alpha"]
