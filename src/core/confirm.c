@@ -117,7 +117,8 @@ int core_confirm(struct core *core)
 {
         if (!core->before)
                 return -ENOENT;
-        uv_timer_stop(&core->confirm);
+        if (!core->ends) /* core_again() has taken the timer over for its restart. */
+                uv_timer_stop(&core->confirm);
         config_free(core->before);
         core->before = NULL;
         forget(core);
