@@ -40,7 +40,8 @@ static bool say_where(const char *typed, char *text, size_t size)
         if (strpbrk(typed, " \t\n/") || !typed[0] || strlen(typed) >= sizeof(where))
                 return false;
         if (typed[0] == '[') { /* [fd00::1]:694 */
-                if (sscanf(typed, "[%255[^]]]:%5u%n", where, &port, &end) < 1 || (end && typed[end]))
+                /* `end` is set after the bracket, and again after the port if there is one. */
+                if (sscanf(typed, "[%255[^]]]%n:%5u%n", where, &end, &port, &end) < 1 || !end || typed[end])
                         return false;
         } else if (colon && !six) {
                 if (sscanf(typed, "%255[^:]:%5u%n", where, &port, &end) != 2 || typed[end])

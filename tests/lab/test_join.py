@@ -259,7 +259,8 @@ def test_the_address_is_typed_wrong_or_is_a_name(c):
     beta.sh("sed -i 's/^hosts:.*/hosts: files/' /etc/nsswitch.conf; echo '10.77.0.1 first' >>/etc/hosts")
     invitation = Invitation(alpha)
     for wrong, why in (("10.77.0.9", "No route to host"), ("nowhere.invalid", "use the IP address"),
-                       ("10.77.0.1:7", "no invitation is open"), ("10.77.0.1:x", "not a valid address"), ("a b", "not a valid address")):
+                       ("10.77.0.1:7", "no invitation is open"), ("10.77.0.1:x", "not a valid address"), ("a b", "not a valid address"),
+                       ("[fd00::1]:x", "not a valid address"), ("[fd00::1", "not a valid address")):
         refused = beta.sh("haven join '%s' %s" % (wrong, invitation.word), check=False)
         assert refused.returncode in (1, 2) and why in refused.stderr, refused
     beta.sh("echo '%s' | haven join first" % invitation.word.upper().replace("-", " ").replace("0", "O"))
