@@ -4,6 +4,7 @@
 #include "base/log.h"
 #include "base/text.h"
 
+#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -39,7 +40,7 @@ static void on_done(void *user, const struct action_result *result)
 void last_stop_begin(struct resource_world *w, const struct action_want *want, const char *name)
 {
         struct last_stop *s = calloc(1, sizeof(*s));
-        int error = s ? action_run(w->setup.loop, want, on_done, s, &s->action) : -1;
+        int error = s ? action_run(w->setup.loop, want, on_done, s, &s->action) : -ENOMEM;
 
         if (error) {
                 log_warning("ocf %s: cannot be stopped: %s; stop the resource manually", name,
