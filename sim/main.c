@@ -168,8 +168,8 @@ static bool run_jobs(const struct options *o, struct tally *all)
                 if (ok)
                         tally_merge(all, t);
         }
-        while (wait(&status) > 0 || errno == EINTR)
-                ok &= WIFEXITED(status) && WEXITSTATUS(status) == 0;
+        for (pid_t job; (job = wait(&status)) > 0 || errno == EINTR;)
+                ok &= job == -1 || (WIFEXITED(status) && WEXITSTATUS(status) == 0);
         free(t);
         return ok;
 }
