@@ -107,7 +107,7 @@ The command is refused, and names the cause, unless all of the following are tru
 - Every group that is assigned to this node is in the state *started*, and no group is moving to or from this node.
 - No group that lists this node has a resource that depends on havend: *postgresql*, *mariadb*, *drbd*, *mirror*, *gluster*, *director*,
   *realserver*, or a promotable OCF agent.
-- No program on this node holds a lock or runs under *haven run*, and no reload is waiting for confirmation.
+- No program on this node holds a lock or runs under *haven run*, and no reload or *haven apply* is waiting for confirmation.
 - Fencing of this node, if configured, cuts its power. A fence device that only revokes access to storage or disables a switch port would
   leave the groups running, and therefore needs a power device at the same *level*.
 - The watchdog, if there is one, can be disarmed. havend has a writable cgroup, and is not process 1 of a container.

@@ -194,6 +194,9 @@ void core_before_forget(const struct core *core)
 
         if (path_join(core->options.run_dir, PATH_RUNNING, path) == 0)
                 unlink(path);
+        /* Without its deadline, an unconfirmed `haven apply` is rolled back as soon as havend starts. */
+        if (path_join(core->options.run_dir, PATH_APPLY_DEADLINE, path) == 0)
+                unlink(path);
 }
 
 void core_before_tell(struct core *core)

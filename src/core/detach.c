@@ -56,6 +56,7 @@ static const char *node_objection(const struct core *core)
 {
         struct ledger *l = core->inherited.ledger;
         int32_t watchdog = atomic_load(&l->watchdog_state);
+        char path[PATH_SIZE];
 
         if (core->detach_reply || core->ends)
                 return "havend is already detaching or restarting";
@@ -71,6 +72,8 @@ static const char *node_objection(const struct core *core)
                 return "fencing does not cut this node's power, so its groups would keep running after a failover; to upgrade or restart havend, use 'haven restart'";
         if (core->before)
                 return "a reload is waiting for confirmation; run 'haven confirm' first";
+        if (path_join(core->options.run_dir, PATH_APPLY_DEADLINE, path) == 0 && access(path, F_OK) == 0)
+                return "a change by 'haven apply' is waiting for confirmation; run 'haven confirm' first";
         return NULL;
 }
 

@@ -223,6 +223,13 @@ def test_an_unconfirmed_change_is_reverted(site):
     wait_for(lambda: c["beta"].status() and c.all_have(2), 90, "the rollback after a reboot")
 
     c.wait_well()
+    c.apply("alpha", c.marked(5), "--confirm", "10m")
+    assert "'haven apply' is waiting for confirmation" in c.run("beta", "detach", check=False).stderr
+    c["beta"].stop()
+    c["beta"].start()
+    wait_for(lambda: c["beta"].status() and c.all_have(2), 90, "the rollback after a stop of havend")
+
+    c.wait_well()
     c.apply("alpha", more)
     c.wait_group("more", "beta")
 
