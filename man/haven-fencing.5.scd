@@ -33,7 +33,8 @@ and tries again every 10 s.
 
 In a cluster that uses *arbiter ping* or *arbiter none*, an unresponsive node has not necessarily been reset when its watchdog timeout has
 passed. The node might be running on the other side of a network partition, where it continues to send keepalives to its own watchdog. The
-watchdog settings cannot be changed while havend runs. Once armed, the watchdog is disarmed only by a clean shutdown of havend.
+watchdog settings cannot be changed while havend runs. Once armed, the watchdog is disarmed only by a clean shutdown of havend or by
+*haven detach*.
 
 *device* = _PATH_
 	The watchdog device. Other programs must not have the device open. In particular, make sure that systemd does not use it: see

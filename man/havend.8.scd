@@ -45,7 +45,8 @@ configuration needs it. The main helpers are listed below; all of them except *h
 *haven-pill*
 	Reads the shared disk and resets this node if another node has written a reset request (a poison pill) for it. See *haven-fencing*(5).
 
-In addition, a *haven-guard* process supervises each *process* resource of a group.
+In addition, a *haven-guard* process supervises each *process* resource of a group. *haven-admin* carries out *haven apply*, *haven
+rotate-key* and *haven report*. *haven-detached* keeps the shared memory while the node is detached. These programs run as root.
 
 # OPTIONS
 
