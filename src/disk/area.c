@@ -48,7 +48,8 @@ int area_open(struct area *a, const char *path, bool write, char why[static AREA
         int flags = O_CLOEXEC | O_NOCTTY | (write ? O_RDWR | O_DSYNC : O_RDONLY);
 
         why[0] = '\0';
-        *a = (struct area){.fd = open_fd(path, flags, &a->direct)};
+        *a = (struct area){0};
+        a->fd = open_fd(path, flags, &a->direct);
         int error = a->fd < 0 ? a->fd : measure(a, why);
         if (error && why[0] == '\0')
                 snprintf(why, AREA_TEXT, "cannot be opened: %s", strerror(-error));

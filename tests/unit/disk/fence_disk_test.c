@@ -2,6 +2,7 @@
 #include "disk/area.h"
 #include "pill/pill.h"
 
+#include <fcntl.h>
 #include <setjmp.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -184,6 +185,11 @@ static void without_a_watchdog_none_is_given(void **state)
         assert_int_equal(given().number, 0);
 }
 
+static void the_area_records_whether_it_bypasses_the_page_cache(void **state)
+{
+        assert_int_equal(area.direct, (fcntl(area.fd, F_GETFL) & O_DIRECT) != 0);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -194,6 +200,7 @@ int main(void)
                 cmocka_unit_test(what_an_earlier_boot_took_is_not_believed),
                 cmocka_unit_test(what_is_taken_without_a_watchdog_proves_nothing),
                 cmocka_unit_test(a_boot_that_just_finds_the_disk_is_no_proof),
+                cmocka_unit_test(the_area_records_whether_it_bypasses_the_page_cache),
         };
 
         return cmocka_run_group_tests(tests, make_area, remove_area);
