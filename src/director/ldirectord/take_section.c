@@ -154,7 +154,7 @@ static int take_real(struct reading *r, const struct word *w, const char *value)
                 return error == -ENOMEM ? error : ldirectord_wrong(r, "%s", why);
         /* Expand the rest of the address range into separate servers. */
         while (memcmp(s->ip.bytes, s->last.bytes, 4) < 0 && s->ip.family == AF_INET) {
-                if (r->service->server_count == RANGE_MOST)
+                if (r->service->server_count >= RANGE_MOST)
                         return ldirectord_wrong(
                                 r, "too many real servers; the maximum is %d per virtual service",
                                 RANGE_MOST);

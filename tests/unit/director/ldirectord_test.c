@@ -253,6 +253,8 @@ static void test_what_the_original_refuses_is_refused(void **state)
                 {"virtual=192.0.2.1:gopher\n", 1, "unknown port"},
                 {V "    real=192.0.2.2::5060 gate\n", 2, "forward method"},
                 {V "    real=10.0.0.1->11.0.0.1:80 gate\n", 2, "too many real servers; the maximum is 4096"},
+                {V "    real=10.0.0.0->10.0.15.255:80 gate\n    real=10.1.0.1->10.2.0.1:80 gate\n", 3,
+                 "too many real servers"},
         };
         struct ldirectord_mistake mistake;
 
