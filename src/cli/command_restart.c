@@ -38,7 +38,7 @@ static json_int_t core_number(const char *socket, json_int_t *ret_boot)
                         continue;
                 const char *boot = json_string_value(json_object_get(node, "boot"));
                 core = json_integer_value(json_object_get(node, "core"));
-                *ret_boot = boot ? strtoll(boot, NULL, 10) : 0;
+                *ret_boot = boot ? (json_int_t)strtoull(boot, NULL, 16) : 0;
         }
         json_decref(answer);
         return core;
