@@ -118,6 +118,8 @@ A small process, *haven-detached*, keeps havend's shared memory in the meantime.
 move from havend.service to a scope unit named haven-detached-_PID_.scope. If havend cannot start, for example because of a
 configuration error, the node stays detached. If havend starts but has no quorum, the groups keep running until it has one. If
 *haven-detached* is killed, the *process* resources end, and the next havend stops the other resources before the groups start again.
+If the state directory is lost, the next havend stops all resources before the groups start again. Do not delete _/run/haven_.
+The Debian package and *make uninstall* refuse to remove haven from a detached node; an upgrade is allowed.
 
 ## If a detached node fails or reboots
 

@@ -2,7 +2,7 @@
  *
  * In between, haven-detached (holder.h) keeps the ledger and the guards' pipe. systemd kills whatever remains in a unit
  * that stops, so the holder runs in a scope unit, and the resources' cgroups move there and back. STATE_DIR/detached records
- * the holder and that cgroup. */
+ * the holder and that cgroup. RUN_DIR/detached is a copy, so that the resources are found even if the state directory is lost. */
 #include "supervisor/supervisor.h"
 
 #include "base/file.h"
@@ -33,25 +33,28 @@ struct record {
 
 static int record_write(const struct supervisor *s, const struct record *r)
 {
-        char path[PATH_SIZE], link[PATH_SIZE], text[RECORD_SIZE];
+        char path[PATH_SIZE], copy[PATH_SIZE], text[RECORD_SIZE];
         size_t n = text_format(text, sizeof(text), "%d %llu\n%s\n", r->pid, r->started, r->cgroup);
         int error = path_join(s->options.state_dir, PATH_DETACHED, path);
 
         if (!error)
-                error = path_join(s->options.run_dir, PATH_DETACHED, link);
+                error = path_join(s->options.run_dir, PATH_DETACHED, copy);
         if (!error)
                 error = file_replace(path, text, n, 0600);
-        if (!error && symlink(path, link) == -1 && errno != EEXIST)
-                error = -errno;
+        if (!error)
+                error = file_replace(copy, text, n, 0600);
         return error;
 }
 
-static int record_read(const char *path, struct record *ret_record)
+/* Stores the name of the file in `path`. -ENOENT: the directory has no record. */
+static int record_read(const char *directory, char path[static PATH_SIZE], struct record *ret_record)
 {
         char text[RECORD_SIZE];
-        ssize_t n = file_read(path, text, sizeof(text) - 1);
-        int head = 0;
+        int head = 0, error = path_join(directory, PATH_DETACHED, path);
+        ssize_t n = error ? error : file_read(path, text, sizeof(text) - 1);
 
+        if (n == -ENOTDIR)
+                return -ENOENT;
         if (n <= 0)
                 return n < 0 ? (int)n : -EBADMSG;
         if (text[n - 1] != '\n')
@@ -237,11 +240,12 @@ int detach_resume(struct supervisor *s)
 {
         char path[PATH_SIZE];
         struct record r = {0};
-        int error = path_join(s->options.state_dir, PATH_DETACHED, path);
+        int error = record_read(s->options.state_dir, path, &r);
+        bool state_is_lost = error == -ENOENT;
 
-        if (!error)
-                error = record_read(path, &r);
-        if (error == -ENOENT || error == -ENOTDIR) {
+        if (state_is_lost)
+                error = record_read(s->options.run_dir, path, &r);
+        if (error == -ENOENT) {
                 record_remove(s);
                 return 0;
         }
@@ -251,7 +255,7 @@ int detach_resume(struct supervisor *s)
                         path, strerror(-error));
                 return HAVEND_EXIT_CONFIG;
         }
-        error = take_ledger(s, &r);
+        error = state_is_lost ? -ESTALE : take_ledger(s, &r);
         if (!error)
                 error = take_resources(s, &r);
         if (error && error != -ESTALE) {

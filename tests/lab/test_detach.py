@@ -2,7 +2,9 @@
 import json
 import os
 import re
+import shutil
 import signal
+import subprocess
 
 import pytest
 
@@ -35,6 +37,7 @@ status) test -e /run/daemon.pid && kill -0 $(cat /run/daemon.pid) || exit 3;;
 esac
 """
 V6 = "fd77::111"
+TOP = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 
 
 def program(lab, name, text):
@@ -227,6 +230,35 @@ def test_resources_end_with_the_next_havend_and_without_the_holder(cluster, lab)
     wait_attached(c)
     assert "stopping any resources that are still running" in c["alpha"].log()
     assert before and not set(before) & set(machine.pids("sleep"))
+
+
+def test_resources_are_stopped_if_the_state_directory_is_lost(cluster, lab):
+    c = cluster(nodes=3, timing=CALM, arbiter="none", service=None, groups=[
+        group_text("web", ["alpha", "beta"], lab.floating(), first=process_text())])
+    c.start()
+    c.wait_group("web", "alpha")
+    machine = c.machine("alpha")
+    echo = machine.pids("lab-echo")
+    detach(c)
+    shutil.rmtree(c["alpha"].state_dir)
+    os.mkdir(c["alpha"].state_dir)
+    c["alpha"].start()
+    wait_attached(c)
+    assert echo and not set(echo) & set(machine.pids("lab-echo")) and not machine.pids("haven-detached")
+    assert not os.path.lexists(os.path.join(c["alpha"].run_dir, "detached"))
+
+
+def test_a_detached_node_can_be_upgraded_but_not_uninstalled(tmp_path):
+    def run(*command):
+        return subprocess.run(command, cwd=TOP, env={**os.environ, "DPKG_ROOT": str(tmp_path), "DESTDIR": str(tmp_path)},
+                              capture_output=True, text=True, check=False)
+
+    assert run("sh", "debian/haven.prerm", "remove").returncode == 0
+    (tmp_path / "run/haven").mkdir(parents=True)
+    (tmp_path / "run/haven/detached").touch()
+    assert run("sh", "debian/haven.prerm", "upgrade", "2").returncode == 0
+    for done in run("sh", "debian/haven.prerm", "remove"), run("packaging/uninstall", str(tmp_path)):
+        assert done.returncode == 1 and "this node is detached" in done.stderr, done
 
 
 def test_the_notify_program_hears_of_no_stop(cluster, lab):
