@@ -96,7 +96,9 @@ While a node is detached:
 - The node does not vote, and its watchdog is disarmed. *haven active* reports no active group there, and the node serves no dashboard.
 - Its virtual IPs have no time limit. Nothing restores an address that is removed, for example by a restart of the network.
 - Do not change the resources of the node's groups in the configuration, and do not rename or remove those groups or the node. The other
-  nodes refuse such a reload, and *haven apply* refuses such a change.
+  nodes refuse such a reload, and *haven apply* refuses such a change. If the cluster leader loads a file that lacks one of those groups
+  anyway, for example at a restart, it starts no new or stopped group, because that group might use the same resources. *haven status*
+  shows such a group as *blocked*. Restore the missing group and reload. Until then, the node stays detached even if you start havend there.
 - A group on this node is not restarted, even afterwards, if a group in its *restart-with* setting restarts or moves in the meantime.
 - A group with the setting *instances* might start another instance in place of the one on this node.
 

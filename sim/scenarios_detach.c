@@ -2,6 +2,7 @@
 #include "stage.h"
 
 #include "world_arbiter.h"
+#include "world_rename.h"
 
 #include "cluster/detach.h"
 
@@ -169,6 +170,36 @@ static void stops_just_after_its_return(struct stage *s)
         expect_holder(s, 0, BETA);
 }
 
+static void restart_beta_with(struct stage *s, uint32_t file)
+{
+        world_configure(s->w, BETA, file, false);
+        world_kill_core(s->w, BETA, span_ms(10));
+        stage_run(s, span_s(10));
+}
+
+static void renamed_on_the_peer(struct stage *s)
+{
+        struct state_reason r;
+
+        detach(s, ALPHA);
+        restart_beta_with(s, FILE_RENAMED);
+        expect(s, !world_runs(s->w, BETA, 0), "beta runs group0 under its new name");
+        enum group_state state =
+                cluster_group_status(world_brain(s->w, BETA), 0, (instant){INT64_MAX / 2}, &r);
+        expect(s, state == GROUP_BLOCKED && r.code == CODE_NODE_DETACHED, "the group is %s: %s",
+               group_state_name(state), r.text);
+        expect_told(s, r.text, "missing from the configuration");
+        world_attach(s->w, ALPHA);
+        stage_run(s, span_s(5));
+        expect(s, !world_runs(s->w, BETA, 0), "beta runs group0 under its new name after alpha's return");
+        world_configure(s->w, BETA, 0, true);
+        stage_run(s, span_s(3));
+        expect(s, !cluster_document(world_brain(s->w, BETA))->member[ALPHA].detached,
+               "alpha is still detached");
+        expect_holder(s, 0, ALPHA);
+        expect(s, world_starts(s->w, 0) == 0, "group0 was restarted");
+}
+
 static void refusals(struct stage *s)
 {
         world_power_off(s->w, GAMMA);
@@ -241,6 +272,14 @@ const struct scenario scenarios_detach[] = {
          "an ordinary stop still moves the groups",
          {.nodes = 3},
          stops_just_after_its_return},
+        {"detach-renamed",
+         "a group does not start again under another name",
+         {.nodes = 2, .data = true, .arbiter = &arbiter_witness},
+         renamed_on_the_peer},
+        {"detach-renamed-weak-arbiter",
+         "not even if fencing has recorded the new name",
+         {.nodes = 2, .data = true, .fence = true},
+         renamed_on_the_peer},
         {"detach-refused", "while a node is offline or runs an earlier release", {.nodes = 3}, refusals},
         {"detach-unsaved",
          "refused unless every node has saved the mark",

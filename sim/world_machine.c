@@ -3,6 +3,7 @@
 #include "world_arbiter.h"
 #include "world_engine.h"
 #include "world_migration.h"
+#include "world_rename.h"
 
 #include "base/text.h"
 #include "cluster/detach.h"
@@ -45,6 +46,10 @@ static void make_group(const struct world_config *c, uint32_t file, uint8_t g, s
         }
         snprintf(group->name, sizeof(group->name), "group%u", g);
         group->id = world_group_id(g);
+        if (file & FILE_RENAMED && g == 0) {
+                text_copy(group->name, sizeof(group->name), "renamed");
+                group->id = text_id(group->name);
+        }
         for (uint8_t i = 0; i < c->nodes; i++)
                 group->node[i] = (uint8_t)((g + (turned ? c->nodes - i : i)) % c->nodes);
         if (group->everywhere && file & 2) /* removes the last node from the list */

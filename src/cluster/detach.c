@@ -4,6 +4,7 @@
 #include "base/text.h"
 #include "cluster/append.h"
 #include "cluster/brain.h"
+#include "cluster/detach_guard.h"
 
 #define REQUEST_TIMEOUT span_s(5)
 
@@ -43,10 +44,46 @@ static bool asks(const struct cluster *c, uint8_t node)
                                 : peer_present(c, node) && c->peer[node].is.detached;
 }
 
+/* The entry of a removed group keeps its last owner, so an assignment to an earlier boot does not count. */
+static bool owns_unconfigured_group(const struct cluster *c, uint8_t node)
+{
+        const struct document *d = &c->state.document;
+
+        for (uint8_t i = 0; i < d->group_count; i++) {
+                const struct assignment *a = &d->group[i];
+                if (a->owner == node && a->owner_boot >= d->member[node].boot && a->lock[0] == '\0' &&
+                    group_index(c, a->group) < 0)
+                        return true;
+        }
+        return false;
+}
+
+/* After a reload has restored a group, the leader would move it away from an owner that has not reported on it yet. */
+static bool has_reported_its_groups(const struct cluster *c, uint8_t node)
+{
+        for (uint8_t g = 0; g < c->settings->group_count; g++) {
+                const struct assignment *a = assigned(c, g);
+                if (a && a->owner == node && !is_lock(c, g) && !c->facts[g][node].knows)
+                        return false;
+        }
+        return true;
+}
+
+/* The mark stays while a node that has returned may run an unconfigured group, because detach_blocking_node() needs it. */
+static bool may_attach(const struct cluster *c, uint8_t node)
+{
+        if (!has_withdrawn(c, node))
+                return false;
+        if (is_self(c, node) || c->peer[node].is.left)
+                return true;
+        return cluster_config_differs(c, node) ? !owns_unconfigured_group(c, node)
+                                               : has_reported_its_groups(c, node);
+}
+
 void detach_govern(struct cluster *c)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
-                if (is_marked(c, i) && (fenced(c, i) || has_withdrawn(c, i))) {
+                if (is_marked(c, i) && (fenced(c, i) || may_attach(c, i))) {
                         document_edit(c)->member[i].detached = false;
                         note(c, NOTE_MEMBER, CODE_NODE_ATTACHED, node_name(c, i),
                              "no longer detached; haven manages the node's groups again");
@@ -55,6 +92,20 @@ void detach_govern(struct cluster *c)
                         document_edit(c)->member[i].detached = true;
                 }
         }
+}
+
+/* A group that already has an entry is suspect too. Fencing adds entries, and a former name keeps its entry. */
+uint8_t detach_blocking_node(const struct cluster *c, uint8_t g)
+{
+        const struct assignment *a = assigned(c, g);
+
+        if (is_lock(c, g) ||
+            (a && (a->owner != NODE_NONE || a->from != NODE_NONE || c->settings->group[g].everywhere)))
+                return NODE_NONE;
+        for (uint8_t i = 0; i < c->settings->node_count; i++)
+                if (is_marked(c, i) && owns_unconfigured_group(c, i))
+                        return i;
+        return NODE_NONE;
 }
 
 /* --- this node --- */
@@ -248,6 +299,16 @@ bool detach_hides_group(const struct cluster *c, uint8_t g, uint8_t node, instan
 enum group_state detach_status(const struct cluster *c, uint8_t g, instant now, enum group_state state,
                                struct state_reason *r)
 {
+        uint8_t blocking = detach_blocking_node(c, g);
+
+        if (blocking != NODE_NONE && (r->code == CODE_NOT_PLACED || r->code == CODE_WAITING_FOR_CAPACITY)) {
+                r->code = CODE_NODE_DETACHED;
+                text_format(
+                        r->text, sizeof(r->text),
+                        "the detached node %s runs a group that is missing from the configuration and might use the same resources; restore that group and run 'haven reload'",
+                        node_name(c, blocking));
+                return GROUP_BLOCKED;
+        }
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
                 if (!detach_hides_group(c, g, i, now))
                         continue;

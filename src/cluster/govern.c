@@ -3,6 +3,7 @@
  * something must change. Only one version is in flight at a time: nothing else is decided until a quorum has
  * stored it. */
 #include "cluster/brain.h"
+#include "cluster/detach_guard.h"
 #include "cluster/maintenance.h"
 #include "cluster/migration.h"
 #include "cluster/policies.h"
@@ -609,6 +610,8 @@ const struct assignment *govern_known(struct cluster *c, uint8_t g)
         if (c->settings->group[g].initial == CLUSTER_INITIAL_MAINTENANCE &&
             !govern_require_level(c, FEATURE_MAINTENANCE))
                 return NULL; /* An older release would start the group. */
+        if (detach_blocking_node(c, g) != NODE_NONE)
+                return NULL;
         if (make_room(c))
                 return edit_group(c, g);
         note(c, NOTE_GROUP_BLOCKED, CODE_STATE_FULL, c->settings->group[g].name,
@@ -624,7 +627,7 @@ static void govern_groups(struct cluster *c)
 
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
                 const struct assignment *a = is_lock(c, g) ? NULL : govern_known(c, g);
-                if (a && govern_tend(c, g, a))
+                if (a && govern_tend(c, g, a) && detach_blocking_node(c, g) == NODE_NONE)
                         tended |= 1ULL << g;
         }
         placement_ask(c, &q);

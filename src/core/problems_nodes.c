@@ -114,9 +114,10 @@ static void raise_detached(bool online, const struct problem_sink *to)
                 to->node);
 
         if (online)
-                problem_set_remedy(p,
-                                   "restore the quorum, and the connection between %s and the cluster leader",
-                                   to->node);
+                problem_set_remedy(
+                        p,
+                        "restore the quorum, and the connection between %s and the cluster leader; use the same configuration file on all nodes",
+                        to->node);
         else
                 problem_set_remedy(
                         p,
