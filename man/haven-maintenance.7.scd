@@ -106,6 +106,7 @@ The command is refused, and names the cause, unless all of the following are tru
 
 - All nodes are online, can save their state, and run a release that supports the command. Only one node can be detached at a time.
 - The other nodes have a quorum without this node.
+- The cluster does not use *arbiter fence*. After a restart of haven-core, the other node would power this node off to regain its quorum.
 - Every group that is assigned to this node is in the state *started*, and no group is moving to or from this node.
 - No group that lists this node has a resource that depends on havend: *postgresql*, *mariadb*, *drbd*, *mirror*, *gluster*, *director*,
   *realserver*, or a promotable OCF agent.
@@ -132,8 +133,7 @@ The other nodes cannot tell a detached node from a failed one, so the groups sta
 - You power the node off and run *haven confirm-off* _NODE_. Do not run this command while the machine is on: a detached node sends no
   heartbeats, so haven cannot check your statement, and the groups would run on two nodes.
 
-haven does not fence a detached node automatically. The exception is *arbiter fence*: if haven-core restarts on the other node, that node
-needs to power the detached node off to regain its quorum.
+haven does not fence a detached node automatically.
 
 Start havend before you shut a detached node down. Otherwise systemd terminates all resources at once instead of in the order of their
 group, and the groups do not move.

@@ -232,6 +232,12 @@ static void arbiter_is_missing(struct stage *s)
         expect_refusal(s, ALPHA, SPAN_ZERO, "would lose the quorum");
 }
 
+static void arbiter_is_fencing(struct stage *s)
+{
+        expect_refusal(s, ALPHA, span_s(1), "with 'arbiter fence'");
+        expect_undisturbed(s);
+}
+
 const struct scenario scenarios_detach[] = {
         {"detach",
          "nothing stops, and failover works afterwards",
@@ -246,9 +252,9 @@ const struct scenario scenarios_detach[] = {
          {.nodes = 2, .data = true, .arbiter = &arbiter_witness, .watchdog = {2000000}},
          each_node_in_turn},
         {"detach-fence-arbiter",
-         "nothing stops or is fenced",
+         "refused, because a new core on the peer would fence the node",
          {.nodes = 2, .data = true, .fence = true, .arbiter = &arbiter_fence},
-         each_node_in_turn},
+         arbiter_is_fencing},
         {"detach-partition",
          "the groups keep running without a quorum",
          {.nodes = 3, .data = true, .fence = true},

@@ -149,6 +149,11 @@ static bool quorum_objects(struct cluster *c)
 {
         struct survival s = cluster_survival(c, c->now);
 
+        /* A new haven-core does not know that its peer has left, and fences the peer to regain its quorum. */
+        if (c->settings->arbiter_forgets)
+                return object(
+                        c, ORDER_NOT_POSSIBLE, "", "",
+                        "with 'arbiter fence', the other node would power this node off if haven-core restarted there; to upgrade or restart havend, use 'haven restart'");
         if (!cluster_has_lease(c, c->now) || c->state.document.before)
                 return object(
                         c, ORDER_NO_LEADER, "", "",
