@@ -136,7 +136,8 @@ The other nodes cannot tell a detached node from a failed one, so the groups sta
 haven does not fence a detached node automatically.
 
 Start havend before you shut a detached node down. Otherwise systemd terminates all resources at once instead of in the order of their
-group, and the groups do not move.
+group, and the groups do not move. If you stop havend before it has rejoined the cluster, it stops the groups and waits up to 5 seconds
+for the cluster leader, which then moves them. If no leader responds, the other nodes still treat the node as detached.
 
 # EXAMPLES
 

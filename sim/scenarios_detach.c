@@ -170,6 +170,30 @@ static void stops_just_after_its_return(struct stage *s)
         expect_holder(s, 0, BETA);
 }
 
+static void stops_while_returning(struct stage *s)
+{
+        detach(s, ALPHA);
+        world_isolate(s->w, ALPHA, true);
+        world_attach(s->w, ALPHA);
+        world_leave(s->w, ALPHA);
+        stage_wait_some(s, span_s(2));
+        world_isolate(s->w, ALPHA, false);
+        stage_run(s, span_s(3));
+        expect(s, !world_up(s->w, ALPHA), "havend has not stopped");
+        expect_holder(s, 0, BETA);
+}
+
+static void stops_while_returning_alone(struct stage *s)
+{
+        detach(s, ALPHA);
+        world_isolate(s->w, ALPHA, true);
+        world_attach(s->w, ALPHA);
+        world_leave(s->w, ALPHA);
+        stage_run(s, span_s(7));
+        expect(s, !world_up(s->w, ALPHA), "havend has not stopped");
+        release_by(s, ORDER_CONFIRM_OFF);
+}
+
 static void restart_beta_with(struct stage *s, uint32_t file)
 {
         world_configure(s->w, BETA, file, false);
@@ -278,6 +302,15 @@ const struct scenario scenarios_detach[] = {
          "an ordinary stop still moves the groups",
          {.nodes = 3},
          stops_just_after_its_return},
+        {"detach-stop-returning",
+         "a stop before the first lease moves the groups too",
+         {.nodes = 3},
+         stops_while_returning},
+        {"detach-stop-returning-pair", "likewise with a weak arbiter", {.nodes = 2}, stops_while_returning},
+        {"detach-stop-isolated",
+         "the wait for the leader is limited",
+         {.nodes = 3},
+         stops_while_returning_alone},
         {"detach-renamed",
          "a group does not start again under another name",
          {.nodes = 2, .data = true, .arbiter = &arbiter_witness},

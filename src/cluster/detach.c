@@ -250,14 +250,24 @@ static void settle_request(struct cluster *c)
         }
 }
 
-/* The groups would stop if the first lease ended before the next heartbeat, so such a lease is not accepted. */
+static bool has_stopped_everything(const struct cluster *c)
+{
+        for (uint8_t g = 0; g < c->settings->group_count; g++)
+                if (c->tenure[g].hold != HOLD_NONE)
+                        return false;
+        return c->leaving && !unnamed_runs(c);
+}
+
+/* The groups would stop if the first lease ended before the next heartbeat, so such a lease is not accepted. A node
+ * that has stopped its groups to shut down needs no lease. It waits for the removal of the mark until `give_up` (leave.c). */
 static void settle_return(struct cluster *c)
 {
-        if (is_marked(c, c->settings->self) &&
+        if (is_marked(c, c->settings->self) && !has_stopped_everything(c) &&
             !instant_before(instant_add(c->now, c->timing.heartbeat), c->promise.lease_end)) {
                 c->promise.lease_end = INSTANT_LONG_AGO;
                 return;
         }
+        c->detach.give_up = instant_add(c->now, REQUEST_TIMEOUT);
         set_state(c, DETACH_NONE);
         lease_expire(c);
 }

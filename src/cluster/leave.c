@@ -40,8 +40,13 @@ void leave_settle(struct cluster *c)
 {
         bool led_by_other = c->leader != NODE_NONE && !is_self(c, c->leader);
         bool detaches = c->detach.state == DETACH_EXITING;
+        bool marked = c->state.document.member[c->settings->self].detached;
 
         if (!c->leaving || c->left || (!detaches && !holds_nothing(c)))
+                return;
+        /* The groups cannot fail over before the leader has removed the mark. A node that has just returned may not
+         * have heard the leader yet. */
+        if (marked && !detaches && !instant_reached(c->now, c->detach.give_up))
                 return;
         if (c->role == ROLE_LEADER && somebody_stays(c)) {
                 if (!owns_nothing(c) && leads_with_lease(c))
@@ -65,6 +70,10 @@ void leave_settle(struct cluster *c)
         if (detaches)
                 note(c, NOTE_MEMBER, CODE_NODE_DETACHED, node_name(c, c->settings->self),
                      "detached: havend exits, and the node's groups keep running without monitoring");
+        else if (marked)
+                note(c, NOTE_MEMBER, CODE_SHUTDOWN_COMPLETE, node_name(c, c->settings->self),
+                     "stopped all groups, but the cluster may still record this node as detached, so the groups might not fail over; start havend again, or run 'haven confirm-off %s' on another node",
+                     node_name(c, c->settings->self));
         else
                 note(c, NOTE_MEMBER, CODE_SHUTDOWN_COMPLETE, node_name(c, c->settings->self),
                      "stopped all groups and left the cluster");
