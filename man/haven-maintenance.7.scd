@@ -99,6 +99,8 @@ While a node is detached:
   nodes refuse such a reload, and *haven apply* refuses such a change. If the cluster leader loads a file that lacks one of those groups
   anyway, for example at a restart, it starts no new or stopped group, because that group might use the same resources. *haven status*
   shows such a group as *blocked*. Restore the missing group and reload. Until then, the node stays detached even if you start havend there.
+- Its groups count as started for the settings *after* and *restart-with* of groups on other nodes, even if the node has failed since.
+  An instance of a group with the setting *instances* does not count.
 - A group on this node is not restarted, even afterwards, if a group in its *restart-with* setting restarts or moves in the meantime.
 - A group with the setting *instances* might start another instance in place of the one on this node.
 

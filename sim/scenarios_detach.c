@@ -224,6 +224,21 @@ static void renamed_on_the_peer(struct stage *s)
         expect(s, world_starts(s->w, 0) == 0, "group0 was restarted");
 }
 
+static void dependent_moves(struct stage *s)
+{
+        detach(s, ALPHA);
+        stage_move(s, 1, GAMMA);
+        stage_run(s, span_s(3));
+        expect_holder(s, 1, GAMMA);
+        world_break_group(s->w, GAMMA, 1);
+        stage_run(s, span_s(3));
+        expect_holder(s, 1, BETA);
+        uint32_t starts = world_starts(s->w, 1);
+        world_attach(s->w, ALPHA);
+        stage_run(s, span_s(3));
+        expect(s, world_starts(s->w, 0) == 0 && world_starts(s->w, 1) == starts, "a group was restarted");
+}
+
 static void refusals(struct stage *s)
 {
         world_power_off(s->w, GAMMA);
@@ -319,6 +334,14 @@ const struct scenario scenarios_detach[] = {
          "not even if fencing has recorded the new name",
          {.nodes = 2, .data = true, .fence = true},
          renamed_on_the_peer},
+        {"detach-after",
+         "a group on the node counts as started for its dependents",
+         {.nodes = 3, .words = WORDS_AFTER},
+         dependent_moves},
+        {"detach-restart-with",
+         "likewise with restart-with",
+         {.nodes = 3, .words = WORDS_AFTER | WORDS_RESTART},
+         dependent_moves},
         {"detach-refused", "while a node is offline or runs an earlier release", {.nodes = 3}, refusals},
         {"detach-unsaved",
          "refused unless every node has saved the mark",

@@ -231,6 +231,11 @@ void world_check_order(struct world *w, const struct machine *m, uint8_t g)
         for (uint8_t i = 0; i < w->config.nodes; i++)
                 if (w->machine[i].held[0].exclusive && !w->machine[i].held[0].starting)
                         return;
+        /* No node can know whether group0 is still running on a detached node. */
+        const struct document *d = cluster_document(m->brain);
+        const struct assignment *a = document_group_const(d, world_group_id(0));
+        if (a && a->owner != NODE_NONE && d->member[a->owner].detached)
+                return;
         /* If group0 stopped within about one failure timeout, this node could not have known of the stop. */
         if (w->now - w->gone[0] > w->dead_most.us * 11 / 10)
                 world_violate(w, VIOLATION_COMPANY, "group1 started before group0", machine_index(w, m),

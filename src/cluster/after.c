@@ -32,10 +32,28 @@ static bool is_started(const struct cluster *c, uint8_t g)
         return false;
 }
 
+/* Returns whether a detached node has left the group running. A node detaches only while the groups that it owns are
+ * started. With `instances`, the node may have been a spare, and another node starts an instance in its place. */
+static bool runs_detached(const struct cluster *c, uint8_t g)
+{
+        const struct assignment *a = assigned(c, g);
+        const struct cluster_group *group = &c->settings->group[g];
+
+        if (!a || a->admin == GROUP_DISABLED || group->instances || after_uses_local(c, g))
+                return false;
+        for (uint8_t i = 0; i < c->settings->node_count; i++)
+                if (detach_hides_group(c, g, i, c->now) && !(a->failed & 1ULL << i) &&
+                    !(group->everywhere && c->state.document.member[i].standby))
+                        return true;
+        return false;
+}
+
 const struct cluster_group *waits_for(const struct cluster *c, uint8_t g)
 {
         for (uint64_t after = c->settings->group[g].after; after; after &= after - 1) {
                 uint8_t first = (uint8_t)__builtin_ctzll(after);
+                if (runs_detached(c, first))
+                        continue;
                 if (!is_started(c, first) ||
                     (c->settings->group[g].restart_with & 1ULL << first && !restart_with_ready(c, first)))
                         return &c->settings->group[first];
