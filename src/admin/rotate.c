@@ -8,6 +8,7 @@
 #include "heartbeat/key.h"
 
 #include <sodium.h>
+#include <time.h>
 #include <unistd.h>
 
 static json_t *encode(const struct keyring *keys)
@@ -98,6 +99,17 @@ static bool distribute(struct session *s, const struct keyring *keys, char why[s
                        why);
 }
 
+/* A node keeps sending with the old key until a heartbeat in each direction has shown that its peer has the
+ * new one (heartbeat/key_choice.h). Removing the old key earlier would make the peer drop those heartbeats.
+ * Each node must also have rewritten its record on a shared disk. */
+static void wait_until_old_key_is_unused(const struct config *c)
+{
+        bool disk = c->arbiter.kind == ARBITER_DISK || config_pill_device(c);
+        span wait = span_add(span_times(c->heartbeat, 4), span_s(disk ? 2 : 1));
+
+        nanosleep(&(struct timespec){wait.us / 1000000, wait.us % 1000000 * 1000}, NULL);
+}
+
 /* Performs the remaining steps of the rotation. With a witness, stops after one step: a witness is not a
  * node, so the operator must copy the key file to it between the steps. */
 static bool take_steps(struct session *s, struct keyring *keys, bool quiet, char why[static WHY_SIZE])
@@ -108,11 +120,8 @@ static bool take_steps(struct session *s, struct keyring *keys, bool quiet, char
                 return false;
         do {
                 const char *step = key_rotate(keys);
-                /* Each node must have rewritten its record on the shared disk before the old key is
-                 * removed. */
-                if (keys->count == 1 &&
-                    (s->config->arbiter.kind == ARBITER_DISK || config_pill_device(s->config)))
-                        sleep(2);
+                if (keys->count == 1)
+                        wait_until_old_key_is_unused(s->config);
                 if (!distribute(s, keys, why))
                         return false;
                 if (!quiet)

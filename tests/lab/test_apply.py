@@ -291,7 +291,8 @@ def test_the_key_is_rotated_by_one_command(site):
     before, old = c.app(), c.read("alpha", KEY)
     c.run("beta", "keygen", "--rotate", KEY)  # an interrupted rotation
     assert "step 3 of 3" in c.run("beta", "rotate-key").stdout
-    assert "step 1 of 3" in c.run("gamma", "rotate-key").stdout
+    for _ in range(8):  # the steps fall on different moments of the heartbeat interval
+        assert "step 1 of 3" in c.run("gamma", "rotate-key").stdout
     keys = {c.read(name, KEY) for name in c.nodes}
     assert len(keys) == 1 and old.split()[-1] not in keys.pop()
     assert c.app() == before and not any("rejecting packets" in node.log() for node in c.running())
