@@ -72,8 +72,8 @@ def test_a_reload_stops_the_writers_before_it_remounts_their_file_system(servers
     wait_for(lambda: "a reload changed group files" in events(c["alpha"]), 90, "both groups are restarted")
     assert "noatime" in c["alpha"].sh("findmnt -no OPTIONS /var/data").stdout
     c["beta"].haven("reload")
-    c.haven("stop", "reports")
-    c.haven("stop", "files")
+    c.haven("stop", "--wait", "reports")
+    c.haven("stop", "--wait", "files")
     assert c["alpha"].sh("ls -A /var/data").stdout == "", "rows were written to the bare mount point"
 
 
