@@ -38,10 +38,11 @@ enum haven_state {
 
 struct haven_role {
         uint32_t state; /* An enum haven_state. Treat unknown values as HAVEN_AWAY. */
-        /* 1 if the group runs on all of its nodes at once. The token does not distinguish these nodes. */
+        /* 1 if the group is configured to run on all of its nodes at once (`everywhere = yes`). All of these
+         * nodes then have the same token. */
         uint32_t everywhere;
-        /* Fencing token. It increases with each new owner, across the whole cluster. 0 if the group has never
-         * had an owner. */
+        /* Fencing token: a number that increases each time the cluster assigns the group to a new owner (the
+         * node that runs the group). 0 if the group has never had an owner. */
         uint64_t token;
         /* A time in microseconds of CLOCK_BOOTTIME, or 0 if the group is not on this node. For HAVEN_ACTIVE,
          * no other node gets the group before this time, unless this node stops the group cleanly first. Each
@@ -64,10 +65,10 @@ int haven_open(const char *directory, struct haven **ret_haven);
 /* Releases the handle's locks and frees the handle. */
 void haven_close(struct haven *h);
 
-/* Fills `ret_role` with this node's role for `group`. The role is safe to act on even if an error is
- * returned. Returns 0, -ENOENT if havend does not know the group, or -ENOTCONN if havend is not running on
- * this node (in which case no group runs here). The function reads shared memory, and is cheap enough to call
- * before every action. */
+/* Fills `ret_role` with this node's role for `group`. Returns 0, -ENOENT if havend does not know the group,
+ * or -ENOTCONN if havend is not running on this node (in which case no group runs here). `ret_role` is also
+ * filled when an error is returned, and is then just as safe to act on. The function reads shared memory, and
+ * is cheap enough to call before every action. */
 int haven_role(struct haven *h, const char *group, struct haven_role *ret_role);
 
 /* Returns a file descriptor to poll for reading. The descriptor never changes. It belongs to the handle, so

@@ -300,7 +300,8 @@ int main(int argc, char **argv)
                             .every = 1};
         struct sigaction action = {.sa_handler = on_signal};
 
-        /* Keep freed memory in the process, so that the next world reuses it without system calls. */
+        /* Keep freed memory in the process, so that the simulation of the next seed reuses it without system
+         * calls. */
         mallopt(M_MMAP_THRESHOLD, 32 << 20);
         mallopt(M_TRIM_THRESHOLD, 1 << 30);
         mallopt(M_TOP_PAD, 16 << 20);

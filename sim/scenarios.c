@@ -122,7 +122,8 @@ static struct world_config quiet_network(const struct scenario *what, uint64_t s
 static void begin(struct stage *s, const struct scenario *what)
 {
         bool knows_all = !what->config.older ||
-                         !what->config.copies; /* an older release does not know a replicated group0 */
+                         /* a node with the older release does not know a group0 that has replicated data */
+                         !what->config.copies;
         if (what->config.initial != CLUSTER_INITIAL_STARTED || what->config.initial_standby)
                 world_run(s->w, span_s(5));
         else if (knows_all)
@@ -153,7 +154,8 @@ static bool play(const struct scenario *what, unsigned every, bool trace)
 {
         bool ok = true;
 
-        /* large clusters send up to a thousand times as many messages */
+        /* Large clusters run with only two seeds, because they send up to a thousand times as many
+         * messages. */
         uint64_t seeds = what->config.nodes > 16 ? 2 : STAGE_SEEDS;
 
         for (uint64_t seed = 1; seed <= seeds && ok; seed += every)

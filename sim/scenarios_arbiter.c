@@ -116,8 +116,8 @@ static void lost_after_renewals(struct stage *s)
         expect_settles(s, span_s(5));
 }
 
-/* Runs lost_after_renewals() with a slow disk, so that a renewal is written between the other node's last
- * read and its ballot. */
+/* Runs lost_after_renewals() with a slow disk. The leader then renews its lease after the other node's last
+ * read of the disk, but before that node has written its ballot (its request for the disk's vote). */
 static void slow_lost_after_renewals(struct stage *s)
 {
         for (uint8_t i = 0; i < 2; i++)
@@ -125,8 +125,8 @@ static void slow_lost_after_renewals(struct stage *s)
         lost_after_renewals(s);
 }
 
-/* Tests rules 7 and 22. A decision that was committed with only the arbiter must reach the node that was off
- * at the time. */
+/* Tests rules 7 and 22. While node 1 is off, node 0 commits a command with the arbiter's vote, and then
+ * fails. When node 1 returns alone, it must learn of that command from the arbiter. */
 static void alone_has_newest(struct stage *s)
 {
         stage_wait_some(s, span_ms(100));
@@ -239,7 +239,8 @@ static void older_state(struct stage *s)
         stage_wait_some(s, span_ms(100));
         world_arbiter_memory(s->w, ARBITER_PUT_BACK);
         if (s->seed % 2)
-                world_kill_core(s->w, 0, span_ms(20)); /* the arbiter's reports are in the state file */
+                /* the new core must find the arbiter's earlier reports in the state file */
+                world_kill_core(s->w, 0, span_ms(20));
         stage_run(s, span_s(4));
         expect_nobody(s);
         expect_told(s, world_story(s->w),

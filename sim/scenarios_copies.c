@@ -35,8 +35,8 @@ static void owner_dies(struct stage *s)
         expect_writes(s, span_ms(100));
 }
 
-/* Tests K1. A returning replica becomes synchronous only when it has all writes. Depending on the seed, the
- * primary fails in a different phase of the join. */
+/* Tests K1: a returning replica becomes synchronous only when it has all writes. The primary fails while the
+ * replica is catching up, at a point that depends on the seed. */
 static void owner_dies_while_one_joins(struct stage *s)
 {
         world_part_engines(s->w, 0, 2, true);
@@ -162,7 +162,7 @@ static void only_current_copy_is_off(struct stage *s)
  * writes since. */
 static void older_copy_comes_back_alone(struct stage *s)
 {
-        uint8_t first = s->seed % 2, last = !first; /* the order of failing, and of returning */
+        uint8_t first = s->seed % 2, last = !first; /* `first` fails first, and also returns first */
 
         world_power_off(s->w, first);
         stage_run(s, span_s(8));
@@ -181,8 +181,9 @@ static void older_copy_comes_back_alone(struct stage *s)
         expect_writes(s, span_ms(100));
 }
 
-/* Tests K3. After one node has left cleanly, its peer continues without an election. Nothing then shows which
- * node has the newer data, so an operator must decide. */
+/* Tests K3. Node 1 leaves cleanly, so node 0 continues without an election and the term does not rise. Both
+ * nodes then go down, and node 1 returns first. The terms do not show which node has the newer data, so an
+ * operator must decide. */
 static void older_copy_comes_back_after_a_leave(struct stage *s)
 {
         char text[NOTE_TEXT];
@@ -215,8 +216,8 @@ static void older_copy_comes_back_after_a_leave(struct stage *s)
         expect_writes(s, span_ms(100));
 }
 
-/* Tests K3. A running node that cannot write its state misses a change of the synchronous set. Its next core
- * knows only the outdated state on disk. */
+/* Tests K3. Node 1 cannot write its state, and so fails to save its removal from the synchronous set. Its
+ * next core finds only the outdated set on disk, and must not promote its replica. */
 static void missed_while_it_could_not_write(struct stage *s)
 {
         world_disk(s->w, 1, SPAN_ZERO, true);
@@ -246,8 +247,9 @@ static void core_dies_while_alone(struct stage *s)
         expect_writes(s, span_ms(100));
 }
 
-/* Tests K2. A fence arbiter may stand in only for a node that is off. A decision that the owner makes just as
- * it is cut off must not let the primary acknowledge writes alone. */
+/* Tests K2. The owner is cut off just as it asks to remove its replica from the synchronous set. The fence
+ * arbiter may replace only the vote of a node that is off. The request must therefore not be committed, and
+ * the primary must not acknowledge writes alone. */
 static void cut_off_as_it_asks(struct stage *s)
 {
         world_part_engines(s->w, 0, 1, true);
@@ -308,8 +310,8 @@ static void engine_crashes(struct stage *s)
         expect_current(s, 7);
 }
 
-/* Tests K5. If no other node is up to date, the primary restarts on the same node. Repeated crashes delay the
- * restart. */
+/* Tests K5. If no other node is up to date, the primary restarts on the same node. After repeated crashes,
+ * the leader waits longer before each restart. */
 static void engine_crashes_alone(struct stage *s)
 {
         for (uint8_t i = 1; i < 3; i++)

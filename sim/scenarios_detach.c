@@ -1,4 +1,5 @@
-/* havend exits while the node's groups keep running (rule 39). At first, group0 runs on alpha and group1 on beta. */
+/* Scenarios in which havend exits while the node's groups keep running (rule 39). At first, group0 runs on
+ * alpha and group1 on beta. */
 #include "stage.h"
 
 #include "world_arbiter.h"
@@ -46,7 +47,7 @@ static void expect_failover_works(struct stage *s)
         expect_holder(s, 0, BETA);
 }
 
-/* One of the nodes is the leader when it detaches. */
+/* Detaches both nodes in turn, so that one of them is the leader when it detaches. */
 static void each_node_in_turn(struct stage *s)
 {
         struct state_reason r;

@@ -1,5 +1,6 @@
-/* Scenarios with two nodes and an arbiter disk, for which the nodes themselves run the voting protocol. They
- * arrange races that occur only once in thousands of random schedules. */
+/* Scenarios with two nodes and an arbiter disk. The disk makes no decisions, so the nodes themselves run the
+ * voting protocol: a candidate writes a ballot to the disk, and a leader writes renewals of its lease. These
+ * scenarios arrange races that occur only once in thousands of random schedules. */
 #include "stage.h"
 
 #include "world_arbiter.h"
@@ -52,7 +53,7 @@ static uint8_t split_by_the_disk(struct stage *s)
 
 /* Delays the leader's renewal until the other node has read the disk, found no change and begun to write its
  * ballot. At that moment the renewal reaches the disk and is read back. The renewed lease is valid, so the
- * candidate must restart its wait. */
+ * candidate must begin its wait for the end of that lease again. */
 static void renewal_between_look_and_ballot(struct stage *s)
 {
         uint8_t leader = split_by_the_disk(s);
@@ -87,8 +88,8 @@ static void neither_ballot_wins(struct stage *s)
 }
 
 /* Lets the second ballot reach the disk after the first one has won. This is harmless while the nodes are
- * connected, but the disk accepts no more renewals in that term. The leader must therefore hold a new
- * election before it needs the disk. */
+ * connected, but the second ballot blocks all renewals on the disk in that term. The leader must therefore
+ * hold a new election before it next needs the disk's vote. */
 static void first_ballot_wins(struct stage *s)
 {
         world_disk_hold(s->w, 0, false);
@@ -125,8 +126,9 @@ static void two_ballots_of_one_term(struct stage *s)
                 first_ballot_wins(s);
 }
 
-/* Tests rule 21: a renewed lease starts before the write. The renewal reaches the disk, and the other node's
- * wait begins when it sees the renewal. The leader gets the result much later, and then loses the disk. */
+/* Tests rule 21: a renewed lease starts before the renewal is written. The other node begins to wait for the
+ * end of the lease as soon as it sees the renewal on the disk. The leader learns of the successful write much
+ * later, and then loses access to the disk. */
 static void renewal_comes_back_late(struct stage *s)
 {
         uint8_t leader = split_by_the_disk(s);
@@ -149,9 +151,9 @@ static void renewal_comes_back_late(struct stage *s)
         heal_and_settle(s);
 }
 
-/* Tests rule 21: any change on the disk restarts the wait. While the follower cannot reach the disk, the
- * leader writes renewals, and its next core overwrites them with a ballot. The follower then sees only the
- * ballot, but the lease from the last renewal is still valid. */
+/* Tests rule 21: any change on the disk restarts a candidate's wait for the old lease. While the follower
+ * cannot reach the disk, the leader writes renewals, and its next core overwrites them with a ballot. The
+ * follower then sees only the ballot, but the lease from the last renewal is still valid. */
 static void ballot_over_unseen_renewals(struct stage *s)
 {
         uint8_t leader = split_by_the_disk(s);
@@ -208,8 +210,9 @@ static void leader_killed_in_a_split(struct stage *s)
         nobody_twice(s);
 }
 
-/* Tests a disk whose failure timeout is six times that of the nodes. The storage paths fail over during a
- * partition, and the leader continues under its existing lease. */
+/* Tests a disk whose failure timeout is six times that of the nodes. During a partition, the disk is
+ * repeatedly unreachable for a while, as when its storage paths fail over. The leader must keep its groups,
+ * because the disk's longer lease covers these gaps. */
 static void slow_disk_in_a_split(struct stage *s)
 {
         uint8_t leader = split_by_the_disk(s);
@@ -271,9 +274,9 @@ static void long_promise_is_waited_for(struct stage *s)
         heal_and_settle(s);
 }
 
-/* Tests a leader that depends on the disk, and then votes for its peer after a restart of its core. The
- * disk's promise to the previous core lasts longer than the wait that this vote imposes. The nodes are then
- * partitioned again. */
+/* Tests a leader that has a long lease from a slow disk, and votes for its peer after a restart of its core.
+ * After this vote, the peer waits only for the normal lease duration before a failover. The nodes are then
+ * partitioned again, and the former leader must not keep its groups for the disk's longer duration. */
 static void long_lease_then_a_vote(struct stage *s)
 {
         world_arbiter_cut(s->w, 0, true); /* otherwise node 0 would win the election */

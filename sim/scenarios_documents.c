@@ -18,9 +18,9 @@ static struct version document_of(const struct stage *s, uint8_t node)
         return brain ? cluster_document(brain)->version : (struct version){0};
 }
 
-/* Sets up a test of rules 1 and 10. The leader, node 0, reassigns group1 away from node 1, although another
- * leader has been elected and is renewing node 1's lease. The reassignment is not committed, but the next
- * leader finds it in its replicated state. */
+/* Sets up a test of rules 1 and 10. Node 0 still acts as the leader, and takes group1 away from node 1.
+ * Meanwhile, another leader has been elected and is renewing node 1's lease. Node 0's decision is not
+ * committed, but remains in the replicated state that the next leader inherits. */
 static void taken_but_not_committed(struct stage *s)
 {
         instant lease = promise_of(s, 0)->lease_end;
@@ -62,8 +62,9 @@ static void taken_but_not_committed_is_inherited(struct stage *s)
 }
 
 /* Tests rule 11. The leader moves group1 to itself, and loses contact with the owner before the owner has
- * released the group. At the very end of its lease, the leader stops waiting for the owner. By then another
- * leader has been elected, and is renewing the owner's lease. */
+ * released the group. At the very end of its lease, the leader decides to stop waiting for the owner. It must
+ * not act on that uncommitted decision, because another leader has been elected and is renewing the owner's
+ * lease. */
 static void move_from_the_silent_is_not_committed(struct stage *s)
 {
         expect(s, world_leader(s->w) == 0, "node 0 does not lead");
@@ -81,7 +82,7 @@ static void move_from_the_silent_is_not_committed(struct stage *s)
 
 /* Tests rule 10. Node 1 receives the assignment of group1, but has no lease to start it. The node is then cut
  * off, and the group is reassigned. A lease grant then reaches the node, but the message with the newer
- * replicated state is lost. */
+ * replicated state is lost. The node must reject that lease, or it would start the group. */
 static void grant_without_its_document(struct stage *s)
 {
         expect(s, world_leader(s->w) == 0, "node 0 does not lead");
@@ -216,8 +217,8 @@ static void new_owner_does_not_hear_the_old(struct stage *s)
         expect_holder(s, 1, 2);
 }
 
-/* Tests rule 11. After a partition, the newer replicated state assigns the group to one node. The other node,
- * which that state puts in standby, is still stopping the group. */
+/* Tests rule 11. After a partition, the newer replicated state assigns group0 to node 1 and puts node 0 in
+ * standby. Node 0 is slow to stop the group, and node 1 must not start it before that stop is complete. */
 static void split_heals_while_one_stops(struct stage *s)
 {
         world_refuse_probe(s->w, true);
@@ -265,10 +266,10 @@ static void readmitted_by_the_leader_from_before(struct stage *s)
         expect_settles(s, span_s(8));
 }
 
-/* Tests rule 6. Node 1 returns with a state file from a backup, although it has already voted for node 0 in
- * the next term. Node 2 has a new core, and knows node 1's boot count only from the replicated state. With
- * `older`, the backup is also from an earlier term, so that node 2 requests the vote before it sends the
- * replicated state. */
+/* Tests rule 6. Node 1 returns with a state file from a backup, and has forgotten that it voted for node 0 in
+ * a later term. Node 2 must not be elected with node 1's vote. Node 2 has a new core, so only the boot count
+ * in the replicated state tells it that node 1's file is old. With `older`, the backup is also from an
+ * earlier term, so that node 2 requests the vote before it sends the replicated state. */
 static void votes_with_an_old_copy(struct stage *s, bool older)
 {
         expect(s, world_leader(s->w) == 0, "node 0 does not lead");

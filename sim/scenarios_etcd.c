@@ -56,8 +56,9 @@ static void both_write(struct stage *s)
         expect_holder(s, 1, side);
 }
 
-/* Restores a backup of etcd. Later writes bring the key to exactly the revision and the number of renewals
- * that the follower has seen before. The follower must still recognize the renewal as a new one. */
+/* Restores a backup of etcd. Later writes give the key exactly the revision and the number of renewals that
+ * the follower saw before the restore. The follower must still notice that the leader has renewed its
+ * lease. */
 static void backup_catches_up(struct stage *s)
 {
         uint8_t leader, other;
@@ -93,9 +94,9 @@ static void backup_catches_up(struct stage *s)
         }
 }
 
-/* Tests rule 24. One node is the leader for so long that it renews its lease without writing. The other node
- * sees an unchanged key, and must change the key before it requests a vote. That request succeeds only when
- * the leader has really lost etcd. */
+/* Tests rule 24. One node is the leader for so long that it renews its lease by reading etcd instead of
+ * writing. The other node cannot see these renewals, so it must change the key before it requests a vote. It
+ * must get the vote only after the leader has really lost its connection to etcd. */
 static void renews_quietly(struct stage *s)
 {
         world_isolate(s->w, 0, true);

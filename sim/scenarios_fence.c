@@ -116,7 +116,8 @@ static void watchdog_resets(struct stage *s)
         expect_settles(s, span_s(10));
 }
 
-/* The new havend holds nothing and feeds the watchdog, but the data of the previous one is still in use. */
+/* Tests rule 15 with a new havend whose configuration lacks group1. That havend holds nothing and sends
+ * keepalives to the watchdog, but the data that the previous havend left is still in use. */
 static void watchdog_of_a_havend_without_the_group(struct stage *s)
 {
         stage_wait_some(s, span_ms(100));
@@ -146,8 +147,8 @@ static void split_pair_with_data(struct stage *s)
         expect_settles(s, span_s(5));
 }
 
-/* Checks the delay before a node without data fences the node that has the data. The delay must be only as
- * long as is needed to lose a fence race. */
+/* Checks how long a node without data waits before it fences the hung node that has the data. The wait lets a
+ * node with data win if both nodes try to fence each other, and must be no longer than that requires. */
 static void pair_loses_the_holder(struct stage *s)
 {
         uint8_t holder = s->seed % 2;
@@ -225,8 +226,9 @@ static void switchover_to_a_node_without_storage(struct stage *s)
                "the switchover is pending");
 }
 
-/* Checks that a node starts no exclusive data while it is recorded as fenced. That record would settle the
- * node's next debt, although the node has been unfenced since. */
+/* Checks that a node starts no exclusive data while it is still recorded as fenced, even if it has regained
+ * its storage. If the node failed afterwards, that record would wrongly count as proof that it has
+ * stopped. */
 static void unfenced_node_waits_for_the_end_of_its_record(struct stage *s)
 {
         world_isolate(s->w, 0, true);

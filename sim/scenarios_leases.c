@@ -39,9 +39,9 @@ static void echo_is_no_answer(struct stage *s)
         expect_settles(s, span_s(5));
 }
 
-/* Tests rule 2: the vote of a leader that yields to a higher term must account for the leases that it has
- * granted. Node 0 has its lease through nodes 1 and 4. Nodes 2 and 3 know nothing of that lease, and one of
- * them is elected with node 0's vote. */
+/* Tests rule 2. A leader that yields to a higher term must report in its vote that its leases may still be
+ * valid. Nodes 1 and 4 support the lease of the leader, node 0. Nodes 2 and 3 know nothing of that lease, and
+ * one of them is elected with node 0's vote. */
 static void leader_gives_way_to_a_higher_term(struct stage *s)
 {
         uint8_t with[] = {0, 1}, without[] = {2, 3};
@@ -81,8 +81,9 @@ static void leader_of_a_minority(struct stage *s)
         expect_settles(s, span_s(1));
 }
 
-/* Tests rule 4. A grant refers to a message of one particular core. When the delayed grant arrives, the next
- * core has sent a message with the same sequence number, at a later time. */
+/* Tests rule 4. A lease starts when the message that the grant names was sent. Here the grant is delayed
+ * until the receiver's core has restarted and has sent a message with the same sequence number. The new core
+ * must not accept the grant, because the lease would start too late. */
 static void grant_to_a_former_core(struct stage *s)
 {
         expect(s, world_leader(s->w) == 0, "node 0 does not lead");
@@ -135,7 +136,8 @@ static void lease_comes_after_the_release(struct stage *s)
 }
 
 /* Tests rule 13: an assignment is valid for only one boot of the owner. After a reboot, the node gets a lease
- * before it has reported that it holds nothing and is ineligible. The group then goes to another node. */
+ * while its replicated state still assigns the group to it. It must not start the group, because the leader
+ * is about to assign the group to another node. */
 static void document_of_a_former_boot(struct stage *s)
 {
         group1_on_node_2(s);
@@ -158,8 +160,8 @@ static void document_of_a_former_boot(struct stage *s)
         expect_settles(s, span_s(5));
 }
 
-/* Tests rule 13. A higher boot count implies the release of all earlier groups, so a new havend must first
- * stop what its predecessor left running. */
+/* Tests rule 13. The other nodes take a higher boot count as proof that the node has released its earlier
+ * groups. A new havend must therefore first stop what its predecessor left running. */
 static void havend_dies(struct stage *s)
 {
         group1_on_node_2(s);
@@ -180,8 +182,9 @@ static void havend_dies_and_stops_slowly(struct stage *s)
         havend_dies(s);
 }
 
-/* Tests rule 13. A message that node 1 sent before it was assigned group1 arrives while a later havend is
- * still stopping that group. */
+/* Tests rule 13. Before node 1 is assigned group1, it sends a message that says that it holds no group. That
+ * message is delayed until a later havend on node 1 is still stopping the group, and must not count as a
+ * release. */
 static void word_of_a_former_boot(struct stage *s)
 {
         world_unfit(s->w, 1, 1, true);
@@ -223,7 +226,8 @@ static void leader_unheard_for_a_moment(struct stage *s)
 }
 
 /* Tests rule 4. Node 1's acknowledgment to the leader's previous core arrives when the new core has reached
- * the same sequence number. No node acknowledges the new core. */
+ * the same sequence number. No node acknowledges the new core, and the old acknowledgment must not renew its
+ * lease. */
 static void answer_to_a_former_core(struct stage *s)
 {
         expect(s, world_leader(s->w) == 0, "node 0 does not lead");

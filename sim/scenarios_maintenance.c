@@ -247,8 +247,9 @@ static void starts_in_maintenance(struct stage *s)
         expect_settles(s, SPAN_ZERO);
 }
 
-/* Adds group2 while only one node is running. A leader that a weak arbiter has elected records the group
- * early, to note that the other node might be running it. */
+/* Adds group2 to the configuration while only one node is running. That node is elected with a weak arbiter's
+ * vote, and records the group early, because the other node might be running it. The group must still get its
+ * configured initial state. */
 static void added_on_a_single_node(struct stage *s, enum code code)
 {
         for (uint8_t i = 0; i < 2; i++) {
@@ -274,8 +275,8 @@ static void added_in_maintenance(struct stage *s)
         expect(s, world_feature_level(s->w) == FEATURE_MAINTENANCE, "the feature level was not raised");
 }
 
-/* Tests rule 13. The first start must wait for the state file, because a restarted havend would not clean up
- * a group that the file lists as unmanaged. */
+/* Tests rule 13. The first start of the group must wait until the node has saved the end of the maintenance.
+ * Otherwise a restarted havend would read that it has never managed the group, and would leave it running. */
 static void first_start_waits_for_the_disk(struct stage *s)
 {
         world_disk(s->w, GAMMA, SPAN_ZERO, true);

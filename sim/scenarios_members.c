@@ -90,8 +90,8 @@ static void leader_unheard_as_dead_rises(struct stage *s)
         expect_timing(s, FILE_SLOW);
 }
 
-/* Powers off the leader while the timeout is being lowered. The next leader must restart the waiting
- * period. */
+/* Powers off the leader while the failure timeout is being lowered. The next leader must again wait for the
+ * old, longer leases to expire before it completes the change. */
 static void leader_dies_while_dead_falls(struct stage *s)
 {
         reload_all(s, 3, FILE_SLOW);
@@ -130,8 +130,9 @@ static void waits_for_all(struct stage *s)
         expect_timing(s, FILE_SLOW);
 }
 
-/* Tests a node that has lost its state, and so does not know how long its promises last. The node must take
- * the waiting time from the replicated state, not from its own configuration. */
+/* Tests a node that has lost its state, and must wait for its earlier promises to expire before it votes
+ * again. The node must take the length of that wait from the replicated state, not from its own
+ * configuration. */
 static void lost_state_waits_as_long_as_all(struct stage *s)
 {
         reload_all(s, 3, FILE_SLOW);
@@ -223,8 +224,8 @@ static void cut_off_as_a_third_comes(struct stage *s)
         expect_voters(s, 7);
 }
 
-/* Tests a leader whose lease depends first on a disk with a long timeout, and then on three nodes that do not
- * wait for that timeout. */
+/* Adds a third node while the leader has a long lease from a slow arbiter disk. Three nodes use no arbiter,
+ * and wait only for the normal timeout before a failover. The leader must therefore shorten its lease. */
 static void a_third_comes_beside_a_slow_disk(struct stage *s)
 {
         uint8_t leader = world_leader(s->w), other = stage_other(s, leader);

@@ -102,8 +102,8 @@ static void disks_fill_and_are_freed(struct stage *s)
         expect(s, world_moves(s->w, 0) + world_moves(s->w, 1) == 0, "something moved");
 }
 
-/* Restarts a node whose disk is full. The boot counter has its own disk blocks, so the node keeps its valid
- * state, and only has to wait before it can vote. */
+/* Restarts a node whose disk is full. The boot counter needs no new disk blocks, so the node's state stays
+ * valid. The node can vote again as soon as it has disk space. */
 static void restarts_on_a_full_disk(struct stage *s)
 {
         uint8_t node = (uint8_t)(s->seed % 2);
@@ -125,8 +125,8 @@ static void restarts_on_a_full_disk(struct stage *s)
         expect_settles(s, span_s(2));
 }
 
-/* Tests a cluster with an older release, which does not know that a leader can ask to be replaced. The leader
- * therefore stays in office. */
+/* Tests a cluster in which one node runs an older release. That release does not know that a leader with a
+ * full disk should be replaced, so the leader stays in office. No group may be interrupted. */
 static void beside_the_release_before(struct stage *s)
 {
         uint8_t leader = world_leader(s->w), older = (uint8_t)(s->seed % 2);
@@ -142,8 +142,9 @@ static void beside_the_release_before(struct stage *s)
         (void)move_and_back(s);
 }
 
-/* Tests a node with a full disk that can send but not receive. The node's report that it cannot vote must not
- * be relied on indefinitely. */
+/* Tests a node with a full disk that can send but not receive. The node has reported that it cannot vote, but
+ * its disk is freed later. The peer must not keep relying on that report, or both nodes would run the
+ * groups. */
 static void one_way_to_who_cannot_write(struct stage *s)
 {
         uint8_t full = (uint8_t)(s->seed % 2), other = stage_other(s, full);

@@ -1,5 +1,5 @@
-/* Scenarios for the live migration of group0, which initially runs on alpha. In every scenario, the world
- * checks that the guest never runs twice. */
+/* Scenarios for the live migration of group0, whose resource is a virtual machine (the guest) that initially
+ * runs on alpha. In every scenario, the simulator checks that the guest never runs twice. */
 #include "stage.h"
 
 enum { ALPHA, BETA, GAMMA };
@@ -78,8 +78,8 @@ static void earlier_release_restarts(struct stage *s)
         expect_guest(s, ALPHA, 1);
 }
 
-/* Makes haven hang on the source, whose agent still delivers the guest. The target has given up the group by
- * then. */
+/* Makes haven hang on the source while the migration agent keeps running. The agent delivers the guest to the
+ * target only after the target has lost its lease or its havend has restarted. */
 static void late_arrival(struct stage *s)
 {
         world_trouble(s->w, ALPHA, (struct trouble){.connect_more = span_s(5)});

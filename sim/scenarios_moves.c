@@ -37,7 +37,8 @@ static span apart_during(struct stage *s, span length)
         return span_ms(apart);
 }
 
-#define HANDOVER span_ms(300) /* the groups of a unit are handed over one by one */
+/* how long the groups of a unit may be apart, as they are handed over one by one */
+#define HANDOVER span_ms(300)
 
 /* Moves a unit while one of its two groups is still finishing an earlier move. Neither group may move ahead
  * of the other. */
@@ -228,8 +229,8 @@ static void made_ready_and_becomes_everywhere(struct stage *s)
 }
 
 /* Starts the groups again while they are still stopping. The leader loses its quorum before it can record the
- * end of the stop. When the quorum returns, the leader is both the owner of group1 and the node whose release
- * is awaited, and group1 also waits for group0. */
+ * end of the stop. When the quorum returns, the leader is the new owner of group1, and also the old owner
+ * that must release it. In addition, group1 must wait for group0 to start. These waits must not deadlock. */
 static void waits_for_nobody_but_itself(struct stage *s)
 {
         expect_holder(s, 1, 0);

@@ -1,8 +1,8 @@
 /* Scenarios for operator commands, failures of groups, and limits on the number of moves. */
 #include "stage.h"
 
-/* Tests a switchover. The target starts the warm part first, so the exclusive part is down only for one stop
- * and one message. */
+/* Tests a switchover. The target first starts the group's warm part, which may run on two nodes at once. The
+ * outage therefore lasts only for one stop and one message. */
 static void planned_move(struct stage *s)
 {
         stage_wait_some(s, span_ms(100));
@@ -45,9 +45,9 @@ static void failback(struct stage *s)
         expect(s, world_moves(s->w, 1) == 1, "group1 moved %u times", world_moves(s->w, 1));
 }
 
-/* Checks that an unassigned group waits for its preferred node, which boots last. The leader hears that node
- * shortly before it knows that the node hears it too. group1 has no automatic failback, so a wrong placement
- * would be permanent. */
+/* Checks that an unassigned group waits for its preferred node, which boots last. The leader must keep
+ * waiting after that node's first message, until messages are known to pass in both directions. group1 has no
+ * automatic failback, so a wrong placement would be permanent. */
 static void preferred_starts_last(struct stage *s)
 {
         stage_order(s, ORDER_STOP, 1, NODE_NONE, SPAN_ZERO);
@@ -211,7 +211,8 @@ static void target_dies(struct stage *s)
         world_power_off(s->w, 1);
         stage_run(s, span_s(3));
         expect_settles(s, SPAN_ZERO);
-        expect_unheld_at_most(s, 0, span_ms(510 + 400)); /* `dead`, plus warming and starting */
+        /* `dead`, plus the time to start both parts of the group */
+        expect_unheld_at_most(s, 0, span_ms(510 + 400));
 }
 
 const struct scenario scenarios_operate[] = {

@@ -1,6 +1,6 @@
 /* Scenarios about the ownership of groups. Each tests a rule whose removal random schedules do not detect
- * (tests/rules/README.md). Either the failure needs several events in a particular order, or it would be
- * excused as a split brain that a weak arbiter cannot prevent. */
+ * (tests/rules/README.md). Either the failure needs several events in a particular order, or a random
+ * schedule would accept it as a split brain that a weak arbiter cannot prevent. */
 #include "stage.h"
 
 #define LONG_FROZEN span_s(100)
@@ -69,9 +69,9 @@ static void moved_on_from_a_frozen_owner(struct stage *s)
 }
 
 /* Tests rule 26. Two nodes are partitioned just as the leader adds a third voter, and the weak arbiter's vote
- * commits that change. Three voters use no arbiter, but the isolated node does not know of the third. It
- * remains the leader of the old pair with the weak arbiter's vote, keeps its data, and keeps its watchdog
- * alive. */
+ * commits that change. Three voters use no arbiter, but the isolated node does not know of the third. It acts
+ * as the leader of the old pair, with the weak arbiter's vote, and keeps feeding its watchdog. The other
+ * nodes must therefore not take over its data. */
 static void third_comes_as_the_pair_splits(struct stage *s)
 {
         uint8_t leader = world_leader(s->w), other = !leader;
@@ -119,7 +119,7 @@ static void core_killed_while_it_stops(struct stage *s)
                "what was being let go of lives on");
 }
 
-/* Tests rule 20. A node must not count its own pause as missed heartbeats of its peer. The node runs no
+/* Tests rule 23. A node must not count its own pause as missed heartbeats of its peer. The node runs no
  * group, so the supervisor does not kill the core, and the same core resumes. */
 static void standby_stands_still(struct stage *s)
 {

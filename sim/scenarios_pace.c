@@ -1,5 +1,6 @@
 /* Scenarios for the automatic tuning of `heartbeat` and `dead` (src/cluster/pace.h), with measurement rounds
- * of 50 ms. "Cheap" timing keeps ten heartbeats per second, with `dead` at 170 ms. */
+ * of 50 ms. The "cheap" timing is the fastest one that needs only ten heartbeats per second. Its `dead` is
+ * 170 ms. */
 #include "stage.h"
 
 #include "world_arbiter.h"
@@ -69,8 +70,8 @@ static void one_is_off(struct stage *s)
         expect_dead(s, 60, before.us / 1000);
 }
 
-/* Waits for the cheap timing: ten heartbeats per second, with `dead` less than two intervals. This works
- * because a lost heartbeat is requested again. */
+/* Waits for the cheap timing: ten heartbeats per second, with `dead` less than two intervals. This timing
+ * works because a lost heartbeat is retransmitted. */
 static void find_cheap(struct stage *s)
 {
         stage_run(s, span_s(5));
@@ -119,9 +120,9 @@ static void cheap_and_a_link_breaks(struct stage *s)
         expect_nothing_moved(s);
 }
 
-/* Tests a node with an older release, which reads the timing as having a shorter heartbeat interval than the
- * real one. The cluster must switch to a shorter interval for that node, whether or not the node has a
- * vote. */
+/* Tests a node with an older release, which cannot retransmit messages and therefore assumes a shorter
+ * heartbeat interval than the cluster uses. The cluster must switch to a shorter interval for that node,
+ * whether or not the node has a vote. */
 static void cheap_and_an_earlier_release(struct stage *s)
 {
         find_cheap(s);
@@ -183,8 +184,9 @@ static void cheap_and_cores_restart(struct stage *s)
         expect_nothing_moved(s);
 }
 
-/* Runs until the node's lease has just been renewed. If the leader fails between a heartbeat and the
- * resulting grant, the failure is detected too late to preserve the leases of other nodes. */
+/* Runs until the node's lease has just been renewed, which is a safe moment to make the leader fail. If the
+ * leader failed between a heartbeat and the resulting grant, the node's lease would end before a new leader
+ * is elected. */
 static void wait_for_lease(struct stage *s, uint8_t node)
 {
         instant before = cluster_promise(world_brain(s->w, node))->lease_end;
@@ -237,8 +239,9 @@ static void cheap_and_a_vote_is_lost(struct stage *s)
         expect_unheld_at_most(s, g, SPAN_ZERO);
 }
 
-/* Tests a round trip that is longer than `dead`, so that no message proves that the peer is alive. The nodes
- * must not keep replying to each other for that reason alone. */
+/* Tests a round trip that is longer than `dead`, so that no message can prove that its sender currently hears
+ * the receiver. Such a message normally triggers a reply, but the nodes must not keep replying to each
+ * other. */
 static void cheap_and_the_way_is_long(struct stage *s)
 {
         find_cheap(s);

@@ -57,8 +57,8 @@ static void split_heals_twice(struct stage *s)
         }
 }
 
-/* Ends a partition so that the leader is elected afterwards. The leader must resolve the split brain before
- * its version of the replicated state is committed. */
+/* Restarts both cores as a partition ends, so that a new leader is elected afterwards. That leader must
+ * resolve the split brain before its version of the replicated state is committed. */
 static void split_heals_under_a_new_leader(struct stage *s)
 {
         world_isolate(s->w, 0, true);
@@ -210,8 +210,8 @@ static void one_way(struct stage *s)
                 expect(s, world_both_held(s->w, g).us == 0, "two held group%u when it healed", g);
 }
 
-/* Pauses one node just after the other has resumed, for less than `dead`. This has the effect of a partition
- * without any network fault. Found by seed 31700. */
+/* Pauses one node for longer than `dead`, and then the other for slightly less. The nodes do not hear each
+ * other throughout, which has the effect of a partition without any network fault. Found by seed 31700. */
 static void still_one_after_the_other(struct stage *s)
 {
         world_pause_core(s->w, 0, span_ms(660));

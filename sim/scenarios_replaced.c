@@ -43,9 +43,9 @@ static void joins_and_is_replaced(struct stage *s, uint8_t node, bool nothing)
         world_disk(s->w, node, SPAN_ZERO, false);
 }
 
-/* Tests K7. The node's own replicated state shows it outside the synchronous set, so a later join would allow
- * it to write a new marker. However, the node's membership in the set dates from before its data was
- * replaced. */
+/* Tests K7. The node returns with replaced data, and with a saved state that shows it outside the synchronous
+ * set. It then learns that it is in the set. It must not take this for a new join and mark its data as valid,
+ * because it joined before the data was replaced. */
 static void replaced_as_it_joined(struct stage *s)
 {
         joins_and_is_replaced(s, 2, true);
@@ -119,8 +119,9 @@ static void join_engines(struct stage *s)
                 world_part_engines(s->w, i, (uint8_t)((i + 1) % 3), false);
 }
 
-/* Tests K7. After the operator's choice, alpha's disk is full, so alpha saves no later version. Its data is
- * then restored from a backup, and its own replicated state still describes that data as chosen. */
+/* Tests K7. After an operator has chosen alpha's data, alpha's disk is full, so alpha saves no later version
+ * of the replicated state. Its data is then restored from a backup. Its saved state still describes its data
+ * as chosen, but the restored data must not count as up to date. */
 static void restored_beside_an_old_choice(struct stage *s)
 {
         choose_what_alpha_has(s);
@@ -147,8 +148,8 @@ static void restored_beside_an_old_choice(struct stage *s)
         expect_writes(s, span_ms(100));
 }
 
-/* Tests K7. Once a replica has joined the chosen primary, the choice no longer applies to whatever data alpha
- * has. */
+/* Tests K7. An operator's choice of alpha's data ends as soon as a replica has joined. If alpha's data is
+ * then restored from a backup, the restored data must not count as chosen. */
 static void restored_after_the_choice(struct stage *s)
 {
         choose_what_alpha_has(s);

@@ -24,8 +24,8 @@ static void vote_lost_with_its_disk(struct stage *s)
         expect_settles(s, span_s(5));
 }
 
-/* Tests rule 1. A node that has just started must assume that it acknowledged a leader right before its
- * start. */
+/* Tests rule 1. A node that has just started does not know when it last acknowledged a leader. In its vote,
+ * it must assume that it did so right before its start. */
 static void voter_reboots_and_votes(struct stage *s)
 {
         expect(s, world_leader(s->w) == 0, "node 0 does not lead");
@@ -50,7 +50,8 @@ static void group_vanishes_from_the_file(struct stage *s)
         world_configure(s->w, 1, 4, false);
         world_kill_core(s->w, 1, span_ms(20));
         stage_run(s, span_s(1));
-        world_configure(s->w, 1, 0, true); /* the restored group must not appear as never held */
+        /* the group is configured again; the node must remember that it held it */
+        world_configure(s->w, 1, 0, true);
         stage_run(s, span_s(3));
         expect_settles(s, span_s(5));
         expect(s, world_both_held(s->w, 1).us == 0, "two held group1");

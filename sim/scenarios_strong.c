@@ -91,8 +91,9 @@ static void voters_killed(struct stage *s)
         expect(s, world_holder(s->w, 0) != 0, "cut off, it still holds group0");
 }
 
-/* Tests rule 5. The leader's new core does not know which leases were granted, only that the node was the
- * leader. The voter that elects it again was cut off, and knows nothing of those leases. */
+/* Tests rule 5. The leader's new core does not know which leases its predecessor granted, and neither does
+ * the voter that elects it again, which was cut off. The new core must therefore assume that such leases are
+ * still valid. */
 static void leader_killed_between_voters(struct stage *s)
 {
         world_isolate(s->w, 1, true);
@@ -106,8 +107,8 @@ static void leader_killed_between_voters(struct stage *s)
         expect(s, world_holder(s->w, 2) != 2, "cut off, it still holds group2");
 }
 
-/* Like leader_killed_between_voters(), but the leader resigns. Its successor was cut off, so only the former
- * leader's vote can account for the granted lease. */
+/* Like leader_killed_between_voters(), but the leader resigns. Its successor was cut off, and can learn of
+ * the granted lease only from the former leader's vote. */
 static void leader_resigns_between_voters(struct stage *s)
 {
         world_isolate(s->w, 1, true);
@@ -296,7 +297,8 @@ static void voter_with_old_state(struct stage *s)
         expect(s, world_holder(s->w, 1) != 1, "a node with an old state file took a group");
 }
 
-/* Like voter_lost_state(), but a vote from before the loss arrives only after the node's readmission. */
+/* Like voter_lost_state(), but a vote that the node sent before it lost its state arrives only after the node
+ * has been readmitted as a voter. */
 static void vote_delayed_past_readmission(struct stage *s)
 {
         world_delay(s->w, 1, 2, span_ms(1500 + 40 * (int64_t)s->seed));

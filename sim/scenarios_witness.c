@@ -99,8 +99,8 @@ static void renews_no_older_term(struct stage *s)
         expect_settles(s, span_s(5));
 }
 
-/* Tests a witness with a slow disk. The node repeats its requests, and each reply counts from the time of its
- * request. */
+/* Tests a witness with a slow disk. The node repeats its requests while it waits. A late reply is still
+ * valid, and the lease that it grants starts at the time of its request. */
 static void slow(struct stage *s)
 {
         witness_slow(s->w, span_ms(60 + (int64_t)s->seed * 4));

@@ -13,7 +13,8 @@
  * needs 30, and any combination of faults in a schedule stays far below the limit. */
 #define STORM 400
 
-#define CALM_EVERY 8 /* the final fault-free phase takes four times as long as the rest */
+/* Only every eighth seed runs the final fault-free phase, because it takes four times as long as the rest. */
+#define CALM_EVERY 8
 
 /* --- Generating the cluster --- */
 
@@ -46,8 +47,8 @@ static bool may_have_copies(const struct world_config *c)
         return !c->data && (c->nodes % 2 || !c->arbiter || c->arbiter->kind == CLUSTER_ARBITER_STRONG);
 }
 
-/* Returns the lower limit for `dead` as config_dead_least() does. Half of the seeds use a lower limit where
- * the configuration would allow one. */
+/* Returns the lower limit for automatic tuning of `dead`, by the same rules as config_dead_least(). If the
+ * cluster has nothing that requires 500 ms, half of the seeds use 60 ms instead of the default limit. */
 span schedule_pace_least(const struct world_config *c)
 {
         bool slow = c->copies || c->fence || c->watchdog.us || c->arbiter == &arbiter_disk ||
@@ -58,7 +59,8 @@ span schedule_pace_least(const struct world_config *c)
 
 static struct world_config make_config(const struct schedule_options *o, uint64_t seed, FILE *trace)
 {
-        uint64_t kind = seed * 0x9e3779b97f4a7c15ULL >> 20; /* independent of the uses of `seed % n` */
+        /* scrambled, so that these choices do not correlate with `seed % n` */
+        uint64_t kind = seed * 0x9e3779b97f4a7c15ULL >> 20;
         bool fast = kind % 16 == 3;
         struct world_config c = {
                 .seed = seed,
@@ -115,8 +117,8 @@ static struct world_config make_config(const struct schedule_options *o, uint64_
                 c.pace = span_ms(50); /* short rounds, so that the timing changes often */
                 c.pace_least = schedule_pace_least(&c);
                 c.pace_unasked = kind / 43 % 2;
-                /* Such short rounds cannot measure a link's loss rate, and a weak arbiter takes missed
-                 * heartbeats for a node failure. */
+                /* Limit the packet loss. The short rounds cannot measure a link's loss rate, and with a weak
+                 * arbiter, a few lost heartbeats would cause split brain. */
                 if (c.arbiter && c.arbiter->kind == CLUSTER_ARBITER_WEAK && c.loss > 0.02)
                         c.loss = 0.02;
         }
@@ -128,7 +130,7 @@ static struct world_config make_config(const struct schedule_options *o, uint64_
         else if (o->dependents && c.groups == 3)
                 c.words |= WORDS_AFTER | WORDS_RESTART;
         if (c.copies && c.arbiter && c.arbiter->kind == CLUSTER_ARBITER_WEAK)
-                c.arbiter = NULL; /* it would get a vote during a membership change */
+                c.arbiter = NULL; /* a weak arbiter would get a vote during a membership change */
         return c;
 }
 
@@ -374,8 +376,8 @@ static bool drowns(const struct schedule *s)
         return s->c.arbiter == &arbiter_etcd && s->c.loss > 0.1 && nodes_up(s) < s->c.nodes;
 }
 
-/* Checks I2 for the nodes that are up, while the failed nodes stay off. If the survivors can take over, they
- * must. */
+/* Checks that the nodes that are up take over all groups, while the failed nodes stay off (I2). The check is
+ * skipped if the survivors cannot be expected to take over, for example without a quorum. */
 static void survivors_recover(struct schedule *s)
 {
         make_whole(s);
@@ -429,7 +431,7 @@ static void nothing_moves(struct schedule *s)
 {
         world_run(s->w, span_s(12));
         switch_on(s);        /* a node whose shutdown was stuck on a stop has left by now */
-        take_back_orders(s); /* commands issued without a leader are known by now */
+        take_back_orders(s); /* commands that were issued without a leader have been applied by now */
         world_run(s->w, span_s(40));
         copies_come_level(s);
         if (!s->c.pace.us && !world_has_timing(s->w, 0))
@@ -497,7 +499,8 @@ static void rejoin_everywhere(struct schedule *s, unsigned were_off)
                       world_moves(s->w, g), were_off);
 }
 
-/* Checks I4: a returning node disturbs no group. A failback to the node must be a regular switchover. */
+/* Checks I4: a returning node disturbs no group. A failback to the node may interrupt a group only for as
+ * long as a switchover does. */
 static void rejoin(struct schedule *s)
 {
         unsigned were_off = s->c.nodes - nodes_up(s);
@@ -531,7 +534,8 @@ static void change_maintenance(struct schedule *s)
         world_run(s->w, span_ms(world_random(s->w, 30)));
 }
 
-/* The next fault follows so soon that it can meet any step of the request. */
+/* Detaches one node, or restarts havend on all detached nodes. The next fault follows so soon that it can hit
+ * any step of the request. */
 static void detach_or_attach(struct schedule *s)
 {
         uint8_t node = (uint8_t)world_random(s->w, s->c.nodes);
@@ -634,7 +638,8 @@ struct schedule_result schedule_run(const struct schedule_options *o, uint64_t s
                 survivors_recover(&s);
                 all_recover(&s);
                 moves = moves_of(&s);
-                /* the time limits assume no placement constraints */
+                /* Skip this phase with placement constraints, because its time limits do not allow for
+                 * them. */
                 if (seed % CALM_EVERY == 0 && !s.c.words) {
                         world_calm(s.w);
                         nothing_moves(&s);

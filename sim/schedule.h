@@ -4,7 +4,8 @@
  *
  * A schedule has these phases:
  *
- *  1. Many faults occur together. I1, I3 and the message rate are monitored throughout.
+ *  1. Many faults occur together. Throughout, no group may have two owners (I1), no term may have two leaders
+ *     (I3), and no node may send too many messages.
  *  2. The surviving nodes must recover alone, and then all nodes must recover after a repair (I2).
  *  3. With every eighth seed, a phase without faults follows, in which no group may move. An owner then loses
  *     power, and the failover time is measured. The node's return must not disturb any group (I4, I5). */
@@ -18,11 +19,11 @@ struct schedule_options {
         bool every_arbiter;                  /* the seed chooses the arbiter */
         bool data;                           /* the groups have exclusive data */
         bool copies;                         /* group0 has replicated data wherever that is possible */
-        bool replicas;    /* with asynchronous replicas, replicas that are never promoted, and strict mode */
-        bool dependents;  /* with the settings `restart-with` or `instances` */
+        bool replicas;    /* include asynchronous replicas, never-promoted replicas and strict mode */
+        bool dependents;  /* include the settings `restart-with` or `instances` */
         bool migration;   /* group0 is migrated live frequently */
         bool detach;      /* operators detach nodes */
-        bool maintenance; /* with maintenance of single groups and nodes */
+        bool maintenance; /* operators put single groups and nodes in maintenance */
         bool jitter;      /* no faults, but recorded scheduling delays (jitter.h) */
         bool fixed;       /* with `jitter`: fixed timing instead of automatic tuning */
         bool quiet;       /* one hour without faults, to measure the simulator's speed */

@@ -30,7 +30,7 @@ static void any_order(struct schedule *s, uint8_t by, uint8_t node)
                 if (s->c.fence)
                         schedule_order(s, by, ORDER_FENCE, group, node, SPAN_ZERO);
                 break;
-        case 8: /* no guarantee covers a false confirmation for a running machine */
+        case 8: /* confirm only a node that is really off, as a false confirmation voids the guarantees */
                 if (!world_up(s->w, node))
                         schedule_order(s, by, ORDER_CONFIRM_OFF, group, node, SPAN_ZERO);
                 break;

@@ -12,8 +12,8 @@ struct schedule {
         bool restore[WORLD_NODES]; /* the node's state was restored, and needs `haven init --force` */
         uint32_t faults;
         uint32_t flaps;
-        bool maintenance; /* as in struct schedule_options */
-        bool detach;      /* likewise */
+        bool maintenance; /* operators put single groups and nodes in maintenance */
+        bool detach;      /* as in struct schedule_options */
         bool members;     /* the schedule includes membership changes */
         uint64_t out;     /* bit of the node that some configurations omit; 0: none */
 };

@@ -29,7 +29,8 @@ void schedule_jitter_config(const struct schedule_options *o, struct world_confi
         c->pace_least = span_max(schedule_pace_least(c), PACE_CHEAP);
 }
 
-/* Each node replays the same recording from a different random position. */
+/* Pauses the cores according to recorded scheduling delays, for `length`. Each node replays the same
+ * recording from a different random position. */
 void schedule_jitter(struct schedule *s, span length)
 {
         const struct jitter *j = &jitters[s->c.seed % jitter_count];

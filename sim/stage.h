@@ -4,7 +4,9 @@
 
 #include "world.h"
 
-#define STAGE_SEEDS 25 /* covers every phase of a heartbeat, as races are 5 to 20 ms wide */
+/* Seeds per scenario. They spread a fault over the heartbeat interval in steps that are small enough to hit
+ * races, which last 5 to 20 ms. */
+#define STAGE_SEEDS 25
 
 struct stage {
         struct world *w;

@@ -3,7 +3,7 @@
 
 #include "schedule.h"
 
-#define TALLY_BINS 8000 /* 1 ms each; longer failovers count in the last bin */
+#define TALLY_BINS 8000 /* histogram bins of 1 ms for failover times; longer times go into the last bin */
 
 struct tally {
         uint64_t schedules, failed, admitted, moves, steps, takeovers;

@@ -40,8 +40,8 @@ struct world_config {
         span heartbeat, dead;
         span pace;       /* round length for automatic tuning of the timing; 0: no tuning */
         span pace_least; /* lower limit for `dead` with automatic tuning */
-        /* The timing is tuned because the configuration sets none. A node with an older release then does not
-         * tune it. */
+        /* The timing is tuned only because the configuration sets none. A node with the older release then
+         * uses the default timing instead. */
         bool pace_unasked;
         bool buffers;              /* packets for a paused core are queued; false: they are lost */
         span arbiter_dead;         /* the disk arbiter's own, longer failure timeout; 0: none */
@@ -76,9 +76,9 @@ struct world_config {
         enum cluster_initial initial;       /* initial state of group2 */
         uint32_t first_file;                /* initial configuration, as for world_configure() */
         uint64_t initial_standby;           /* bit i: node i starts in standby */
-        enum cluster_on_failure on_failure; /* the setting for group0 */
+        enum cluster_on_failure on_failure; /* the setting `on-failure` of group0 */
         bool migrates;                  /* group0 is a guest that supports live migration; requires `data` */
-        bool fences_after_stop_failure; /* the setting for group0 */
+        bool fences_after_stop_failure; /* group0 has `on-stop-failure = fence` */
         bool unforgiving;               /* failure records last until `haven clear` */
         uint64_t founders;              /* bit i: node i is an initial member; 0: all nodes are */
         bool story;                     /* collect the event log for world_story() */
@@ -190,10 +190,11 @@ void world_backlog(struct world *w, uint8_t node, uint8_t group, bool backlog);
 void world_penalty(struct world *w, uint8_t node, uint16_t penalty);
 /* Sets whether the node has access to the storage. Initially, all nodes have access. */
 void world_storage(struct world *w, uint8_t node, bool access);
-void world_refuse_probe(struct world *w, bool refuse); /* address probes detect a running holder */
+/* sets whether an address probe detects another holder */
+void world_refuse_probe(struct world *w, bool refuse);
 
 /* --- Programs that take a lock --- */
-/* Sets whether the program on the node requests the lock. */
+/* Sets whether the simulated program on the node requests the lock. */
 void world_ask(struct world *w, uint8_t node, bool wants);
 void world_give_back(struct world *w, uint8_t node); /* releases the lock, but keeps the request */
 uint32_t world_lock_id(void);
@@ -215,11 +216,11 @@ uint32_t world_acknowledged(const struct world *w, uint8_t group);
 
 /* --- Operator actions --- */
 void world_leave(struct world *w, uint8_t node);
-/* `haven detach`. The node may refuse. */
+/* Runs `haven detach` on the node, which may refuse. */
 void world_detach(struct world *w, uint8_t node);
-/* Whether havend has exited there and left the groups running. */
+/* Returns whether havend has exited on the node and left the groups running. */
 bool world_is_detached(const struct world *w, uint8_t node);
-/* havend is started on such a node. */
+/* Starts havend on the node if the node is detached. */
 void world_attach(struct world *w, uint8_t node);
 void world_order(struct world *w, uint8_t node, struct order order);
 /* Replaces the node's configuration file. `file` selects a variant, and 0 is the default. Its bits are:
@@ -288,16 +289,17 @@ bool world_copies_are_level(const struct world *w); /* every synchronous set is 
 /* Returns the node's state machine, or NULL if its core is not running. */
 const struct cluster *world_brain(const struct world *w, uint8_t node);
 uint32_t world_group_id(uint8_t group);
-/* epoch of the node's latest action */
+/* Returns the epoch of the node's latest action on the group, such as its start. */
 struct epoch world_epoch(const struct world *w, uint8_t node, uint8_t group);
 span world_unheld(const struct world *w, uint8_t group);      /* total time without a holder */
 span world_gate_closed(const struct world *w, uint8_t group); /* total time that a holder had no lease */
 span world_both_held(const struct world *w, uint8_t group);   /* total time with several holders */
 span world_both_longest(const struct world *w); /* longest single period with several holders of any group */
-/* changes of holder; starts for an `everywhere` group */
+/* Returns how often the group's holder has changed. For an `everywhere` group, returns the number of
+ * starts. */
 uint32_t world_moves(const struct world *w, uint8_t group);
 uint32_t world_starts(const struct world *w, uint8_t group); /* starts on all nodes together */
-/* peak number of messages per second and peer that one node has sent */
+/* Returns the highest rate at which any node has sent messages, per second and per peer. */
 uint32_t world_said_most(const struct world *w);
 uint64_t world_steps(const struct world *w); /* steps of all state machines */
 /* Resets the per-group times and counters above. */
@@ -305,9 +307,9 @@ void world_reset_figures(struct world *w);
 uint32_t world_violations(const struct world *w, enum violation v);
 /* Records a violation that the caller has detected. */
 void world_found(struct world *w, enum violation v, const char *what);
-/* Returns how often a group got a second holder in a situation that a weak arbiter cannot prevent. This is
- * the case if a node was cut off or paused at that time, or within the preceding `dead`. Such cases are not
- * violations. */
+/* Returns how often a group got a second holder in a situation in which a weak arbiter cannot prevent that.
+ * Such a situation exists while any node is cut off or paused, and for `dead` afterwards. These cases do not
+ * count as violations. */
 uint32_t world_admitted(const struct world *w);
 const char *world_violation_text(const struct world *w); /* the first violation; "" if none */
 /* Returns the event log entries of all nodes since the last call, one per line, as "NODE kind subject: text".

@@ -123,8 +123,10 @@ struct happening world_next_happening(struct world *w)
 void machine_keep(struct world *w, struct machine *m, const struct happening *h)
 {
         uint32_t *place = &m->waiting;
-        /* Each queued packet behaves as if its delivery were retried every LOOKS_US. This packet goes ahead
-         * of those that are retried at the same instants if it was already in transit at their last retry. */
+        /* Keep the queue in the order in which the packets would arrive if each were retried every LOOKS_US.
+         * Some queued packets may be retried at the same instants as this one. This packet goes before them
+         * if it was sent before their latest retry, because simultaneous events fire in the order of
+         * scheduling. */
         bool ahead = (int32_t)(h->since - (uint32_t)(h->at - LOOKS_US)) < 0;
         uint32_t slot = take_slot(w, h);
 

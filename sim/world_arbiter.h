@@ -54,13 +54,13 @@ struct arbiter_model {
          * the newest version of the replicated state that the arbiter stores. */
         void (*cut)(void *self, uint8_t node, bool cut);
         struct version (*kept)(const struct world *w, const void *self);
-        /* Backs up, restores or deletes the arbiter's persistent state. NULL for the disk arbiter, where the
-         * nodes would have to lose their own state. */
+        /* Backs up, restores or deletes the arbiter's persistent state. NULL for the disk arbiter, whose
+         * state consists of the nodes' own records. */
         void (*memory)(struct world *w, void *self, enum arbiter_fate fate);
 };
 
-extern const struct arbiter_model arbiter_none;     /* weak: supports every node that asks */
-extern const struct arbiter_model arbiter_ping;     /* weak: supports a node that reaches the ping targets */
+extern const struct arbiter_model arbiter_none;     /* weak: votes for every node that asks */
+extern const struct arbiter_model arbiter_ping;     /* weak: votes for a node that reaches the ping targets */
 extern const struct arbiter_model arbiter_majority; /* no tiebreaker; it is never asked */
 extern const struct arbiter_model arbiter_witness;
 extern const struct arbiter_model arbiter_etcd;

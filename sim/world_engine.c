@@ -12,7 +12,7 @@
 #define LATELY_US   150000 /* a replica counts as responding for this long after a confirmation */
 #define REPORT_US   200000 /* interval at which an unchanged report is repeated */
 #define SETS_MAX    16
-#define NEAR        4 /* maximum lag, in writes, at which the primary waits for a joining replica */
+#define NEAR        4 /* a joining replica is waited for once it lags by at most this many writes */
 
 struct mark {
         bool there;
@@ -41,12 +41,14 @@ struct engine {
         uint8_t node;
         struct data data, kept;
         bool has_kept;
-        struct mark memory;      /* the marker that the node records separately from the data (K7) */
-        struct place reached;    /* the recorded position, needed as the marker rarely changes */
+        struct mark memory; /* the marker that the node records separately from the data (K7) */
+        /* The replication position that the node has recorded. It detects a restored backup whose marker is
+         * still current. */
+        struct place reached;
         struct version followed; /* newest version by which the replica chose a primary (K8) */
         /* The state of the database process. */
         bool leads;
-        struct epoch epoch, left; /* `left`: the last ended epoch, never resumed (K5) */
+        struct epoch epoch, left; /* `left`: the last epoch that ended, which is never resumed (K5) */
         uint64_t waits;
         uint32_t began[WORLD_NODES];
         struct place confirmed[WORLD_NODES];
@@ -153,7 +155,8 @@ static void check_promoted(struct world *w, const struct engine *e)
         if (all->loss_accepted && e->obeys.begin == COPIES_CHOSEN) {
                 all->truth = e->data.place;
                 all->loss_accepted = false;
-                all->current = (struct set){0}; /* earlier commits may have a higher term */
+                /* forget the committed set, whose version may rank above later ones */
+                all->current = (struct set){0};
         } else if (all->any && !history_has(&all->history, e->data.place, all->truth)) {
                 world_violate(w, VIOLATION_LOST, "an acknowledged write is not where the group is", e->node,
                               NODE_NONE);
@@ -331,7 +334,8 @@ static void tell_group(struct world *w, const struct engine *e, enum cluster_eve
  * when all its resources have started, so the database may accept writes long before that. */
 static void try_to_lead(struct world *w, struct engine *e)
 {
-        if (e->leads && !epoch_equal(e->epoch, e->obeys_epoch)) { /* the epoch of an earlier core */
+        /* the engine is still the primary under an earlier epoch */
+        if (e->leads && !epoch_equal(e->epoch, e->obeys_epoch)) {
                 halt(w, e, "ends its epoch for another");
                 e->busy = w->now + world_random(w, 20000);
         }
@@ -364,15 +368,18 @@ static void follow(struct world *w, struct engine *e, uint8_t owner)
         if (!o->leads || stands_still(&w->machine[owner]) || !reaches(w, e->all, e->node, owner) ||
             w->now < e->busy)
                 return;
-        /* Following outdated instructions would roll back writes that were confirmed since (K8). */
+        /* Ignore instructions that are older than those last followed. Returning to an earlier primary would
+         * roll back writes that this replica has confirmed since (K8). */
         if (version_compare(e->obeys.version, e->followed) < 0)
                 return;
         e->followed = e->obeys.version;
         struct place both = history_meet(&e->all->history, e->data.place, o->data.place);
-        if (!e->data.there || both.at < e->data.place.at) { /* K8 */
+        /* no data yet, or writes that the primary lacks (K8) */
+        if (!e->data.there || both.at < e->data.place.at) {
                 if (e->data.there)
                         story(w, e, "takes back what only it has");
-                /* A valid marker stays valid, because both nodes have all acknowledged writes. */
+                /* A valid marker stays valid after the rollback, because no acknowledged write is
+                 * discarded. */
                 struct mark mark = look(e) == COPY_MARKED ? e->data.mark : (struct mark){0};
                 e->data = (struct data){.there = true, .place = both, .mark = mark};
                 if (mark.there)

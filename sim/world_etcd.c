@@ -11,8 +11,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* The number of renewals after which the leader renews by reading instead of writing (rule 24). This takes a
- * few seconds. */
+/* The number of consecutive renewals after which the leader renews by reading instead of writing (rule 24).
+ * The leader reaches this number after a few seconds. */
 #define QUIET_AFTER 25
 
 struct exchange;

@@ -87,7 +87,7 @@ struct held {
         bool everywhere; /* the group was started as an `everywhere` group */
         bool starting, stopping;
         bool waiting;   /* the start is waiting for a missing prerequisite */
-        bool releasing; /* the core has begun the release, so shared memory no longer says HELD */
+        bool releasing; /* the core has begun to release the group, and has marked that in shared memory */
         bool orphan;    /* left by a havend that died, and unknown to any supervisor */
         struct epoch epoch;
         uint64_t job; /* ID of the newest action; results of older ones are dropped */
@@ -117,7 +117,7 @@ struct machine {
         /* true time at which the supervisor releases the groups, unless the lease is renewed */
         int64_t release_at;
 
-        bool detached; /* no havend runs, but its ledger is kept */
+        bool detached; /* no havend is running, but its shared memory state is kept */
         uint32_t supervisor_pauses;
         int64_t clock_offset;
         double clock_rate, clock_inverse;
@@ -144,7 +144,7 @@ struct machine {
         uint32_t file;         /* the configuration on disk, as for world_configure() */
         uint32_t file_used;    /* the configuration that the core has loaded */
         uint64_t named;        /* bit i: the configuration lists node i */
-        uint8_t settings_used; /* which of the node's two settings the state machine uses */
+        uint8_t settings_used; /* index into the node's two entries of world.settings */
         uint32_t said;         /* messages sent in the current second of true time */
         int64_t said_second;
         struct version seen, seen_committed; /* versions of the replicated state after the previous step */
@@ -182,7 +182,9 @@ struct world {
         span delay[WORLD_NODES][WORLD_NODES];
         void *arbiter_memory;
         struct engines *engines; /* one per group with replicated data; NULL: no such group */
-        bool was_plain;    /* a node has had FILE_PLAIN, so the invariants of world_replicas.h do not apply */
+        /* Some node has used FILE_PLAIN, which turns off the replica settings. The checks of world_replicas.h
+         * then do not apply. */
+        bool was_plain;
         uint64_t chosen;   /* nodes that an operator has promoted */
         uint32_t flapping; /* generation number; flap events of earlier generations are ignored */
         int64_t apart;     /* when a node was last cut off from another or paused; -1: never */

@@ -121,8 +121,8 @@ static void make_settings(const struct world *w, const struct machine *m, struct
                 .initial_standby = c->initial_standby,
                 .vacant = world_all_nodes(w) & ~m->named,
                 .config = 1 + m->file + (m->named << 8),
-                /* Omit no group if there are constraints, because a node cannot enforce them for a group that
-                 * it does not know. */
+                /* A configuration may omit the last group only if there are no placement constraints. A node
+                 * cannot enforce constraints for a group that it does not know. */
                 .group_count = (uint8_t)(c->groups - (m->file & 4 && c->groups > 1 && !c->words)),
         };
         if (c->arbiter)
@@ -151,7 +151,8 @@ static void make_settings(const struct world *w, const struct machine *m, struct
                 settings_of_first_release(w, s);
 }
 
-/* The groups of the world and of each node are both sorted by name, so their indices agree. */
+/* Returns the index of group `g` in the node's settings, or -1. The groups of the world and of each node are
+ * both sorted by name, so the index is `g` itself if the node has the group. */
 int machine_group(const struct world *w, const struct machine *m, uint8_t g)
 {
         const struct cluster_settings *s = machine_settings(w, m);
@@ -171,7 +172,7 @@ void world_configure(struct world *w, uint8_t node, uint32_t file, bool reload)
                 return;
         make_settings(w, m, next);
         if (cluster_reconfigure(m->brain, next) != 0)
-                return; /* rejected, for example as a held group is missing; the old settings stay */
+                return; /* the reload is rejected, for example because it omits a held group */
         m->settings_used = !m->settings_used;
         m->file_used = file;
         machine_step(w, m, &(struct cluster_event){.kind = CLUSTER_EV_TIME});
@@ -322,7 +323,7 @@ static void do_lock(struct world *w, struct machine *m, const struct cluster_act
                 supervisor_watch(w, m);
                 result = CLUSTER_EV_STOPPED;
         } else if (a->kind == ACTION_START && h->orphan) {
-                /* the old lease in the status file has expired */
+                /* the lock from the previous havend has expired by now */
                 machine_set_exclusive(w, m, WORLD_LOCK, false);
         }
         if (a->kind == ACTION_START && m->asks) {
@@ -461,7 +462,7 @@ static void exit_core(struct world *w, struct machine *m)
 
 static void do_todo(struct world *w, struct machine *m)
 {
-        /* valid until the arbiter is called, which may run the next step */
+        /* `todo` is valid only until the arbiter is called, because the arbiter may run the next step. */
         const struct todo *todo = &w->todo;
         const struct arbiter_model *arbiter = w->config.arbiter;
 
@@ -489,10 +490,10 @@ static void do_todo(struct world *w, struct machine *m)
 
 /* --- Starting and stopping a node --- */
 
-/* Returns whether shared memory shows a group that is not in the configuration as free, as in
- * src/core/turn.c. The group is free if it was never held, or if the supervisor has released it. The latter
- * does not apply to exclusive data, whose resources may run outside the processes that the supervisor
- * kills. */
+/* Returns whether a new core may treat a group that is missing from its configuration as stopped, as
+ * src/core/turn.c does. It may if the group was never held, or if the supervisor has released it. The
+ * supervisor's release does not suffice for exclusive data, whose resources may run outside the processes
+ * that the supervisor kills. */
 static bool let_go(const struct world *w, const struct machine *m, uint8_t g, const struct cluster_tenure *t)
 {
         if (t->hold == HOLD_NONE || t->hold == HOLD_WARM)

@@ -4,7 +4,8 @@
 void replicas_check_wait(struct world *w, uint8_t node, uint64_t waits)
 {
         uint64_t wrong =
-                waits & w->config.asynchronous & ~w->chosen; /* a former primary leaves the set by K2 */
+                /* a former primary is exempt, because it leaves the set only gradually (K2) */
+                waits & w->config.asynchronous & ~w->chosen;
 
         if (wrong && !w->was_plain)
                 world_violate(w, VIOLATION_LOST, "commits wait for an asynchronous replica", node,

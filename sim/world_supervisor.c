@@ -10,10 +10,12 @@ static bool in_ledger(const struct held *h)
         return h->exclusive && !h->everywhere && !h->orphan;
 }
 
-/* Returns whether a running core is releasing the group and is left to finish. When the lease ends, the
- * supervisor then removes only the addresses of a group without exclusive data. With a watchdog, the
- * keepalives stop during such a release, and the watchdog resets the machine. The simulator models that reset
- * as a release by the supervisor. */
+/* Returns whether the supervisor lets a running core finish releasing this group, instead of killing the
+ * core. At the end of the lease, the supervisor then removes only the addresses, and only if the group has no
+ * exclusive data.
+ *
+ * The result is false if the node has a watchdog. Its keepalives stop during such a release, and it resets
+ * the machine. The simulator models that reset as a release by the supervisor. */
 static bool is_the_cores(const struct world *w, const struct machine *m, const struct held *h)
 {
         return m->core_up && h->releasing && !w->config.watchdog.us;
@@ -40,8 +42,8 @@ void supervisor_watch(struct world *w, struct machine *m)
         m->release_at = INT64_MAX;
         if (!m->powered || !holds_any(w, m))
                 return;
-        /* The supervisor wakes half a margin after the lease ends, and must finish before the margin is
-         * over. */
+        /* The supervisor acts half a safety margin after the lease ends, plus a random delay that stays
+         * within the margin. */
         span after = span_us(cluster_timing(m->brain).margin.us / 2 + m->release_late.us);
         m->release_at = machine_truth(m, instant_add(m->ledger.lease_end, after));
 }

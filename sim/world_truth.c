@@ -176,8 +176,9 @@ static bool weak(const struct world *w)
         return false;
 }
 
-/* Returns whether a second holder is excusable. A weak arbiter cannot tell whether a silent node has failed,
- * is cut off or is paused. */
+/* Returns whether a second holder of the group is tolerated now instead of being a violation. It is tolerated
+ * during and just after a partition or a pause, because a weak arbiter cannot tell these from a node failure.
+ * It is never tolerated for exclusive data. */
 static bool weak_admits(struct world *w, uint8_t g)
 {
         world_note_apart(w);
@@ -185,9 +186,9 @@ static bool weak_admits(struct world *w, uint8_t g)
                w->now - w->apart <= w->dead_most.us;
 }
 
-/* Checks I1 and counts moves. `takes` means that a node has just taken the group. Only then is a second
- * holder reported, because two holders that were excused earlier may persist while one of them cannot stop
- * the group. */
+/* Checks that the group has only one holder (I1), and counts its moves. `takes` means that a node has just
+ * taken the group. A second holder is reported only at that moment, because a split brain that was tolerated
+ * when it began may persist while one node cannot stop the group. */
 static void check_holders(struct world *w, uint8_t g, bool takes)
 {
         uint8_t a = NODE_NONE, b = NODE_NONE;
@@ -215,8 +216,8 @@ static bool holds_two(const struct machine *m, uint8_t a, uint8_t b)
         return m->powered && m->held[a].exclusive && m->held[b].exclusive;
 }
 
-/* Checks the `apart` constraint. A weak arbiter is exempt, because one side of a partition does not know what
- * runs on the other. */
+/* Checks the `apart` constraint. The check is skipped with a weak arbiter, because one side of a partition
+ * does not know what runs on the other. */
 static void check_apart(struct world *w, const struct machine *m)
 {
         if (w->config.words & WORDS_APART && !weak(w) && holds_two(m, 0, 2))
@@ -352,7 +353,8 @@ static void check_sealed(struct world *w, const struct machine *m)
         }
 }
 
-/* Checks I1 and I3. Called after each step. */
+/* Checks after each step that no ended epoch runs (I1), that each term has one leader, and that no committed
+ * version is lost or changed (I3). */
 void world_check_step(struct world *w, struct machine *m)
 {
         const struct document *d = cluster_document(m->brain);

@@ -46,7 +46,7 @@ static void boot(struct world *w, struct third *t)
 {
         t->up = true;
         t->writes = false;
-        t->life += 2; /* the value in between is used when a witness without state ends its wait */
+        t->life += 2; /* skips a value, because a witness without state adds 1 when its wait ends */
         witness_init(&t->witness, &t->disk, t->life, third_clock(w, t));
 }
 
@@ -155,7 +155,7 @@ static void comes_back(struct world *w, struct third *t, uint8_t node, struct in
         t->known_life[node] = a->life;
         if (a->again && !i->repeated) {
                 i->repeated = true;
-                i->question.without = false; /* this was true only at the time of the first request */
+                i->question.without = false; /* the leader's lease without the witness may have ended since */
                 ask(w, t, node, i);
                 return;
         }

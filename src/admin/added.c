@@ -1,11 +1,14 @@
+/* Starts the groups that `haven apply` has added, and polls the status of havend until they have started. */
+
+/* Starts the groups that `haven apply` has added, and waits for the result. Runs in haven-admin. */
 #include "admin/added.h"
 
 #include <unistd.h>
 
-#define SETTLE_TIME                                                                                          \
-        span_s(3) /* a group can be stopped or failed for a moment between two attempts to start it */
+#define SETTLE_TIME span_s(3) /* a group can be stopped or failed briefly between two attempts to start it */
 
-/* The request is needed because the cluster remembers that a group was stopped before its removal, as in a rollback. */
+/* An explicit start request is needed, because the cluster remembers that a group was stopped before it was
+ * removed, for example by a rollback. */
 void added_start(const struct session *s, const struct config *fresh, json_t *added)
 {
         char why[WHY_SIZE];
@@ -27,7 +30,8 @@ static bool has_state(const json_t *entry, const char *state)
         return strcmp(member_text(entry, "state"), state) == 0;
 }
 
-/* `missing` is the reason to report if the status lacks the group. */
+/* Copies the group's state from `status` to `entry`. `missing` is the reason to report if the status lacks
+ * the group. */
 static void update(json_t *entry, const json_t *status, const char *missing)
 {
         const json_t *groups = json_object_get(status, "groups"), *g = NULL;

@@ -112,7 +112,8 @@ static json_t *exchange(int fd, const json_t *request)
         return result;
 }
 
-/* The releases before `haven apply` send no error codes. */
+/* Returns whether havend does not know the command. Releases from before `haven apply` send no error codes,
+ * so the message is checked too. */
 static bool is_unknown_command(const json_t *response)
 {
         static const char prefix[] = "unknown command ";

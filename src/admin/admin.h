@@ -1,11 +1,12 @@
 /* Declarations that all parts of haven-admin share. haven-admin runs the commands that involve files on all
  * nodes: `haven apply`, `haven rotate-key` and `haven report`. The program has three modes:
  *
- *     command   started by haven(8); the coordinator, which opens a session with each online node, including
- *     its own
- *     serve     started by haven-core for each accepted connection; answers the requests of one session
- *     sync      started by haven-core; installs the newest configuration version, and passes it on to other
- *     nodes
+ *     command   Started by haven(8). Acts as the coordinator: it connects to each online
+ *               node, including its own, and sends requests.
+ *     serve     Started by haven-core for each accepted connection. Answers the requests
+ *               of one coordinator.
+ *     sync      Started by haven-core. Installs the newest configuration version, and
+ *               passes it on to the other nodes.
  *
  * Every call may block. A function with a `why` parameter returns false or NULL on failure, and writes the
  * reason there. Functions that return JSON return a new reference unless they say otherwise. docs/apply.md
@@ -53,7 +54,8 @@ char *haven_output(const char *run_dir, const char *const *words, bool *ret_succ
 /* Entry points of the modes "serve" and "sync". Each returns the exit status. */
 int serve_main(const struct options *o);
 int sync_main(const struct options *o);
-/* Entry points of the commands. `a` holds the arguments that cli/command_admin.c passes. */
+/* Entry points of the commands. `a` is a JSON object with the command's arguments, which cli/command_admin.c
+ * builds from the command line. */
 bool apply_main(const char *run_dir, const json_t *a, char why[static WHY_SIZE]);
 bool confirm_main(const char *run_dir, const json_t *a, char why[static WHY_SIZE]);
 bool history_main(const char *run_dir, const json_t *a, char why[static WHY_SIZE]);

@@ -19,7 +19,7 @@ struct change {
         struct session *s;
         const json_t *a;
         json_t *state[NODES_MAX]; /* the responses to "lock"; NULL for an offline node */
-        json_t *current;          /* borrowed from `state`: the greatest version of any node, or NULL */
+        json_t *current;          /* borrowed from `state`: the newest version on any node, or NULL */
         json_t *version;          /* the new version */
         json_t *result;           /* the output for --json */
         size_t notes_shown;
@@ -60,9 +60,10 @@ static void end(struct change *c)
         session_free(c->s);
 }
 
-/* --- the new version --- */
+/* --- The new version --- */
 
-/* Unrelated edits in the file must not take effect along with the removal. */
+/* Returns a snapshot of this node's files without `node`, or NULL with the reason in `why`. The files must
+ * match the running configuration, so that unrelated edits do not take effect along with the removal. */
 static json_t *remove_node(const struct change *c, const char *node, char why[static WHY_SIZE])
 {
         const json_t *own = c->state[c->s->self], *disk = json_object_get(own, "disk");
@@ -91,7 +92,7 @@ static json_t *read_input(struct change *c, char why[static WHY_SIZE])
                                          json_object_get(c->result, "notes"), why);
         json_t *request = json_pack("{s:s, s:I}", "op", "snapshot", "number", member_number(c->a, "restore"));
         json_t *snapshot = NULL;
-        /* A node that was offline for some time lacks the versions of that time. */
+        /* A node that was offline lacks the versions that were applied in the meantime. */
         for (int i = 0; i < c->s->count && !snapshot; i++)
                 if (c->state[i])
                         snapshot =
@@ -100,8 +101,9 @@ static json_t *read_input(struct change *c, char why[static WHY_SIZE])
         return json_incref(snapshot);
 }
 
-/* Returns a snapshot of the configuration in effect, with its original text if any node still has that
- * text. */
+/* Returns a snapshot of the configuration that is in effect before the change. The original files, with their
+ * comments, are used if the current version or any node's disk still has them. Otherwise the text is
+ * generated from the loaded configuration. */
 static json_t *find_previous(const struct change *c)
 {
         if (snapshot_matches(version_target(c->current), c->s->config))
@@ -133,8 +135,9 @@ static json_t *make_version(const struct change *c, json_t *next)
         uint8_t random[8];
         char id[2 * sizeof(random) + 1];
 
-        /* Election terms start again from the beginning if all nodes lose their cluster state, but the order
-         * of versions must not go backwards. */
+        /* Never use a lower election term than the current version has, because versions are ordered by term
+         * first. The cluster's term can be lower, because terms start over if all nodes lose their persistent
+         * state. */
         if (term < member_number(c->current, "term"))
                 term = member_number(c->current, "term");
         for (int i = 0; i < c->s->count; i++)
@@ -151,8 +154,9 @@ static json_t *make_version(const struct change *c, json_t *next)
         return version;
 }
 
-/* Returns true if `next` needs no new version. An offline node can only receive a configuration that a
- * version records, so in that case the current version must also match `next`. */
+/* Returns true if the snapshot `next` is already in effect, so that no new version is needed. Every online
+ * node must have these files on disk and be running them. If a node is offline, the current version must also
+ * contain `next`, because that node can only catch up by receiving a recorded version. */
 static bool is_in_effect(const struct change *c, const json_t *next)
 {
         for (int i = 0; i < c->s->count; i++)
@@ -164,7 +168,7 @@ static bool is_in_effect(const struct change *c, const json_t *next)
         return true;
 }
 
-/* --- output --- */
+/* --- Output --- */
 
 static void print_lines(const char *prefix, const char *text)
 {
@@ -174,7 +178,8 @@ static void print_lines(const char *prefix, const char *text)
         }
 }
 
-/* Adds the notes of the latest responses to the result, and prints all notes that are new. */
+/* Adds the notes (messages for the operator) from each node's latest response to the JSON result, and prints
+ * the notes that have not been printed yet. */
 static void show_notes(struct change *c)
 {
         json_t *all = json_object_get(c->result, "notes");
@@ -189,8 +194,8 @@ static void show_notes(struct change *c)
                 puts(json_string_value(json_array_get(all, c->notes_shown)));
 }
 
-/* Prints the changed settings. They can differ between nodes if a node was reloaded by hand or has missed a
- * change. */
+/* Prints the settings that the new version changes. A node's list is printed separately if it differs from
+ * this node's, which happens if that node was reloaded by hand or has missed an earlier change. */
 static void show_differences(struct change *c)
 {
         const char *own =
@@ -253,10 +258,11 @@ static void show_waiting(struct change *c)
         config_free(fresh);
 }
 
-/* --- the two phases --- */
+/* --- The two phases --- */
 
-/* Sends a new state of a version to all nodes. Fails unless at least one node has recorded the state. Even on
- * success, `why` names any nodes that could not install the version. */
+/* Sets the state of `version` to `state` (reverted or confirmed), and sends the version to all nodes. Returns
+ * true if at least one node has recorded the new state. Even then, `why` names any nodes that could not
+ * install the version. */
 static bool offer(struct change *c, json_t *version, enum version_state state, char why[static WHY_SIZE])
 {
         bool recorded = false;
@@ -367,7 +373,8 @@ static bool carry_out(struct change *c, char why[static WHY_SIZE])
         return true;
 }
 
-/* The wait must not hold the locks, and must leave most of the time for a confirmation to the administrator. */
+/* Waits for the added groups to start. The locks are released first. With `--confirm`, the wait takes at most
+ * a quarter of the time that the administrator has for the confirmation. */
 static bool await_added_groups(struct change *c, const char *run_dir, char why[static WHY_SIZE])
 {
         json_t *added = json_object_get(c->result, "added");

@@ -11,7 +11,7 @@
 #include <sys/time.h>
 #include <unistd.h>
 
-#define MESSAGE_MAX (192U << 20) /* three snapshots of the largest size, encoded */
+#define MESSAGE_MAX (192U << 20) /* enough for three base64-encoded snapshots of the maximum size */
 #define IDLE_MS     300000
 
 enum { TAG_PART = 1, TAG_LAST };
@@ -34,8 +34,9 @@ static size_t load_secrets(const struct config *c, struct wire_secret ret_secret
         return count;
 }
 
-/* The source address matters, because a node accepts connections only from the addresses of nodes. Returns a descriptor or a
- * negative errno. */
+/* Opens a TCP connection from the local address `from` to `to`. The source address is set explicitly, because
+ * the peer accepts connections only from the addresses of cluster nodes. Returns a descriptor or a negative
+ * errno. */
 static int connect_from(const struct ip *from, const struct ip *to, uint16_t port)
 {
         const struct timeval timeout = {.tv_sec = 2};

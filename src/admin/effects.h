@@ -3,6 +3,7 @@
 
 #include "admin/session.h"
 
-/* Returns [{"group": NAME, "effect": EFFECT, "text": SENTENCE}, ...]. EFFECT is "added", "removed", "moves", "restarts" or "stays".
- * `changed` maps each group whose resources change to an array of their names, as havend reports it. */
+/* Predicts what the new configuration `fresh` does to each group. Returns [{"group": NAME, "effect": EFFECT,
+ * "text": SENTENCE}, ...], where EFFECT is "added", "removed", "moves", "restarts" or "stays". `changed` is
+ * an object from havend that maps a group's name to an array with the names of its changed resources. */
 json_t *effects_predict(const struct session *s, const struct config *fresh, const json_t *changed);

@@ -31,8 +31,8 @@ static void locate(const char *main, const json_t *file, const char *suffix, str
         text_format(p->copy, PATH_MAX, "%.*s.%s.%s", (int)(name - p->path), p->path, name, suffix);
 }
 
-/* Returns true if the main file might include other files. Several files cannot be replaced in one atomic
- * step. */
+/* Returns true if the main file might include other files. In that case the flat form is installed first,
+ * because several files cannot be replaced in one atomic step. */
 static bool may_include(const json_t *snapshot)
 {
         char *text = decoded_text(json_object_get(snapshot_file(snapshot, ""), "text"));
@@ -140,8 +140,9 @@ static void ignore_error(void *user, const char *file, int line, const char *tex
 {
 }
 
-/* Returns true if the main file yields the snapshot's configuration on this node. The result can differ
- * because an include pattern can match files that exist only on this node. */
+/* Returns true if parsing the snapshot's main file on this node gives the same configuration as on the node
+ * where the snapshot was taken. The two can differ, because an include pattern can match files that exist
+ * only on this node. */
 static bool means_the_same_here(const char *main, const json_t *snapshot)
 {
         char *text = decoded_text(json_object_get(snapshot_file(snapshot, ""), "text"));
@@ -159,8 +160,9 @@ bool files_publish(const char *main, const json_t *snapshot, const json_t *old, 
         const json_t *files = json_object_get(snapshot, "files"), *first = json_array_get(files, 0);
         bool includes = may_include(snapshot);
 
-        /* This rename switches to the new configuration. While the flat form is in place, no other file is
-         * read. */
+        /* Replacing the main file switches to the new configuration in one atomic step. If there are
+         * includes, install the flat form first. The flat form includes nothing, so the other files can then
+         * be replaced safely one by one. */
         bool good = publish(main, first, includes ? FLAT : NEW, why);
         for (size_t i = 1; i < json_array_size(files) && good; i++)
                 good = publish(main, json_array_get(files, i), NEW, why);

@@ -14,7 +14,7 @@ bool files_conflict(const char *path, const json_t *file);
 bool files_stage(const char *main, const json_t *snapshot, char why[static WHY_SIZE]);
 /* Removes the copies that files_stage() wrote. */
 void files_discard(const char *main, const json_t *snapshot);
-/* Renames the staged copies into place, and removes each file of the array `old` that the snapshot lacks.
- * Appends warnings to `notes`. */
+/* Renames the staged copies into place. `old` lists the files of the previous configuration; those that are
+ * not part of the snapshot are removed. Appends warnings to `notes`. */
 bool files_publish(const char *main, const json_t *snapshot, const json_t *old, json_t *notes,
                    char why[static WHY_SIZE]);

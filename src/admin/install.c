@@ -10,12 +10,16 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define INSTALLED "installed.json" /* {"id": ID, "reverted": BOOL, "snapshot": SNAPSHOT} */
+/* The marker file that records the version installed last: {"id": ID, "reverted": BOOL, "snapshot":
+ * SNAPSHOT}. */
+#define INSTALLED "installed.json"
 
 /* Where the configuration files on this node's disk came from. */
 enum origin {
-        ORIGIN_KNOWN,   /* the text matches a known version */
-        ORIGIN_FLAT,    /* an installation was interrupted, or had to keep the flat form */
+        ORIGIN_KNOWN, /* the text matches a known version */
+        /* the flat form (includes expanded), left by an installation that was interrupted or could not use
+         * the includes */
+        ORIGIN_FLAT,
         ORIGIN_EARLIER, /* an earlier configuration of the cluster, but with its own comments or layout */
         ORIGIN_EDITED,
 };
@@ -55,8 +59,9 @@ static enum origin origin_of(const json_t *disk, const json_t *installed, const 
                 return ORIGIN_EDITED;
         if (is_flat(disk))
                 return ORIGIN_FLAT;
-        /* If the files differ only in comments from the last installed snapshot, this also counts as a local
-         * edit. */
+        /* The settings on disk are those of a known configuration, but the text is not. If they are the
+         * settings that were installed last, someone has since changed comments or layout on this node, which
+         * counts as a local edit. */
         return json_equal(json_object_get(disk, "digest"), json_object_get(installed, "digest"))
                        ? ORIGIN_EDITED
                        : ORIGIN_EARLIER;
@@ -98,7 +103,8 @@ static void present_free(struct present *p)
 
 /* --- checking --- */
 
-/* `haven check` prints its warnings first, and then a description that begins with "PATH is valid: ". */
+/* Appends the warnings in the output of `haven check` to `notes`. The warnings are all lines before the one
+ * that begins with "PATH is valid: ". */
 static void add_warnings(char *output, const char *path, json_t *notes)
 {
         static const char here[] = "on this machine: ";
@@ -113,8 +119,9 @@ static void add_warnings(char *output, const char *path, json_t *notes)
         }
 }
 
-/* Validates the candidate configuration at `path`. havend decides whether a reload would succeed, and `haven
- * check` verifies that this machine provides what the configuration needs. */
+/* Validates the proposed new configuration in the file `path`. havend decides whether a reload would succeed,
+ * and `haven check` verifies that this machine provides what the configuration needs. Returns the member
+ * "check" of havend's response, or NULL. */
 static json_t *check_candidate(const struct options *o, const char *path, bool confirm, json_t *notes,
                                char why[static WHY_SIZE])
 {
@@ -231,7 +238,9 @@ static bool replace_files(const struct options *o, const json_t *version, json_t
 
         inspect(o, version, &p);
         json_array_extend(old, json_object_get(p.disk, "files"));
-        if (p.origin == ORIGIN_FLAT) { /* The flat form does not name the files that were included. */
+        /* The flat form has no includes, so it does not show which old files to remove. Take their names from
+         * the earlier snapshots. */
+        if (p.origin == ORIGIN_FLAT) {
                 json_array_extend(old, json_object_get(p.installed, "files"));
                 json_array_extend(old, json_object_get(json_object_get(version, "previous"), "files"));
         }
@@ -277,8 +286,8 @@ bool install_is_done(const struct options *o, const json_t *version)
 
 /* --- catching up --- */
 
-/* Stops the groups that a reverted version had added. A rollback must remove these groups, but a reload does
- * not remove a running group. */
+/* Stops the groups that a reverted version had added. The rollback has to remove these groups from the
+ * configuration, and a reload cannot remove a group that is still running. */
 static void stop_added_groups(const struct options *o, const json_t *version)
 {
         struct config *added = snapshot_config(json_object_get(version, "next")),

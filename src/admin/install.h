@@ -5,12 +5,13 @@
 #include "admin/version.h"
 
 /* Checks that havend would accept the version and, unless `force` is set, that no local edit would be
- * overwritten. With `confirm`, the change must also be reversible. Changes nothing. Returns the member
- * "check" of havend's response. */
+ * overwritten. If `confirm` is set, the version will be reverted unless an operator confirms it, so havend
+ * also checks that the change can be undone. Changes nothing. Returns the member "check" of havend's
+ * response. */
 json_t *install_check(const struct options *o, const json_t *version, bool force, bool confirm, json_t *notes,
                       char why[static WHY_SIZE]);
-/* Performs all steps that need disk space, and backs up the files that would otherwise be lost. Call
- * install_check() first. */
+/* Writes the new files under temporary names, and backs up any local files whose content would otherwise be
+ * lost. This is the only part of an installation that needs disk space. Call install_check() first. */
 bool install_stage(const struct options *o, const json_t *version, json_t *notes, char why[static WHY_SIZE]);
 /* Replaces the files, and reloads havend. Call install_stage() first. */
 bool install_publish(const struct options *o, const json_t *version, json_t *notes,

@@ -1,5 +1,5 @@
-/* Masks secrets for `haven report`. A word is secret if it occurs more often in the full configuration than
- * in the public form. */
+/* Masks secrets for `haven report`. A word counts as secret if it occurs more often in the full text of the
+ * configuration than in the output of config_print_for_all(), which omits the secrets. */
 #include "admin/mask.h"
 
 #include "config/secret.h"
@@ -23,7 +23,7 @@ static size_t word_length(const char *text)
         return n;
 }
 
-/* Adds `step` to the count of each word. */
+/* Adds `step` to counts[WORD] for each word in `text` that has at least WORD_MIN characters. */
 static void count_words(json_t *counts, const char *text, int step)
 {
         for (size_t n; *text; text += n ? n : 1) {

@@ -1,3 +1,8 @@
+/* A small editor that deletes a node from configuration text. It first overwrites the bytes to delete with a
+ * marker, and then removes all marked bytes in one pass. */
+
+/* Deletes a node from the text of a configuration file, for haven-admin. The text is edited token by token,
+ * so that the remaining comments and the layout are preserved. */
 #include "admin/remove_node.h"
 
 #include "config/scan.h"
@@ -5,17 +10,19 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define BLANKS  " \t\r"
-#define SIGNS   "{}()=,+"
-#define DELETED '\1' /* marks a byte in `text`; scan() rejects files that contain it */
+#define BLANKS " \t\r"
+#define SIGNS  "{}()=,+"
+/* marks a byte of `text` for deletion; scan() rejects files that already contain this byte */
+#define DELETED '\1'
 
 struct editor {
         char *text;
-        char *code; /* the same text with blanks in place of comments */
+        char *code; /* a copy of `text` with spaces in place of comments */
         const char *node;
 };
 
-/* A token is a position in `code`. At the end of the text, it points to the terminator. */
+/* Returns the position after the token. A token is a pointer into `code`; at the end of the text, it points
+ * to the terminating NUL. */
 static const char *token_end(const char *token)
 {
         if (*token == '"' || *token == '\'') {
@@ -38,7 +45,7 @@ static const char *next_token(const char *token)
         return skip_space(token_end(token));
 }
 
-/* Whether the token, without its quotes, is `word` or has the form `word`=VALUE. */
+/* Returns whether the token, without its quotes, is `word` or has the form `word`=VALUE. */
 static bool token_is(const char *token, const char *word)
 {
         bool quoted = *token == '"' || *token == '\'';
@@ -48,7 +55,7 @@ static bool token_is(const char *token, const char *word)
                (token + length + 2 * quoted == token_end(token) || token[quoted + length] == '=');
 }
 
-/* The last token of a block in braces, or the token itself if it does not begin a block. */
+/* Returns the last token of a block in braces, or the token itself if it does not begin a block. */
 static const char *last_token(const char *token)
 {
         for (int depth = 0; *token; token = next_token(token)) {
@@ -59,7 +66,7 @@ static const char *last_token(const char *token)
         return token;
 }
 
-/* The token after the next "`word` =" or "`word` +=" in the same section, or NULL. */
+/* Returns the token after the next "`word` =" or "`word` +=" in the same section, or NULL. */
 static const char *find_setting(const char *token, const char *word)
 {
         for (; *token && *token != '}'; token = next_token(last_token(token))) {
@@ -72,7 +79,8 @@ static const char *find_setting(const char *token, const char *word)
         return NULL;
 }
 
-/* The value number `index` of a setting in the section that begins at `body`, or NULL. */
+/* Returns the value with the given index of the setting `word` in the section that begins at `body`, or
+ * NULL. */
 static const char *find_value(const char *body, const char *word, int index)
 {
         for (const char *list = find_setting(body, word); list; list = find_setting(list, word))
@@ -82,7 +90,7 @@ static const char *find_value(const char *body, const char *word, int index)
         return NULL;
 }
 
-/* The number of the value that names the node, or -1. */
+/* Returns the index of the value of the setting `word` that names the node, or -1. */
 static int find_node(const struct editor *e, const char *body, const char *word)
 {
         const char *value;
@@ -100,7 +108,8 @@ static void delete_range(struct editor *e, const char *from, const char *to)
                         e->text[from - e->code] = DELETED;
 }
 
-/* Also deletes one adjacent comma. A value that has none is the only one of its list, and remains. */
+/* Deletes a value and one adjacent comma. A value without an adjacent comma is the only one in its list, and
+ * is not deleted. */
 static void delete_value(struct editor *e, const char *value)
 {
         if (!value)
@@ -117,7 +126,8 @@ static void delete_value(struct editor *e, const char *value)
         }
 }
 
-/* Deletes the node from the list `word`, and the value number `index` of the list `other` if that exists. */
+/* Deletes the node from the list `word`. Also deletes the value with the given index from the list `other`,
+ * if that value exists. */
 static void delete_from_lists(struct editor *e, const char *body, const char *word, const char *other,
                               int index)
 {
@@ -125,7 +135,8 @@ static void delete_from_lists(struct editor *e, const char *body, const char *wo
         delete_value(e, find_value(body, other, index));
 }
 
-/* `type` is the first token of a section, and `brace` is its opening brace. */
+/* Deletes the node from one section, or deletes the whole section. `type` is the section's first token, and
+ * `brace` is its opening brace. */
 static void edit_section(struct editor *e, const char *type, const char *brace)
 {
         const char *body = next_token(brace);
@@ -140,7 +151,8 @@ static void edit_section(struct editor *e, const char *type, const char *brace)
                 delete_from_lists(e, body, "nodes", "preference", find_node(e, body, "nodes"));
 }
 
-/* A line that has nothing left but a comment described what was deleted. Comments in C style remain, because they can span lines. */
+/* Returns whether a deletion has left nothing on the line except, at most, a comment. Such a comment
+ * described the deleted text. C-style comments are kept, because they can span lines. */
 static bool is_emptied(const char *line, size_t length)
 {
         const char *rest = line + strspn(line, BLANKS "\1");

@@ -1,9 +1,12 @@
-/* remove_node.h - deletes a node from the text of a configuration file, and leaves the rest of the text as it is. */
+/* Deletes a node from the text of a configuration file, and leaves the rest of the text unchanged. Used by
+ * snapshot.c. */
 #pragma once
 
 #include <stdbool.h>
 
-/* Deletes the node's section, its entries in the lists of groups (`nodes`, `preference`) and of fence devices (`node`, `plug`), and
- * the fence devices that serve no other node. Other references remain, so the result must be validated. With `keep_lines`, no line
- * changes its number. The caller frees the result. */
+/* Returns a copy of `text` without the node. This deletes the node's section, the node's entries in the lists
+ * of groups (`nodes`, `preference`) and of fence devices (`node`, `plug`), and any fence device that serves
+ * only this node. Other references to the node remain, so the caller must validate the result. If
+ * `keep_lines` is set, lines that become empty are kept, so that line numbers do not change. The caller frees
+ * the result. */
 char *remove_node_from_text(const char *text, const char *node, bool keep_lines);

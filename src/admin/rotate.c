@@ -1,7 +1,9 @@
 /* `haven rotate-key`: takes all nodes through the three steps of a key rotation (heartbeat/key.h).
  *
- * A step begins only when all nodes have finished the previous one, so any two nodes are at most one step apart and have a key
- * in common. The command first sends the local keys to all nodes, and thereby continues a rotation that was interrupted. */
+ * A step begins only when all nodes have finished the previous one. Any two nodes are therefore at most one
+ * step apart, and always have a key in common. Before the first step, the command sends this node's keys to
+ * all nodes. If an earlier rotation was interrupted, this brings all nodes to the same step, from which the
+ * rotation continues. */
 #include "admin/rotate.h"
 
 #include "admin/session.h"
@@ -70,8 +72,8 @@ bool rotate_install(const char *run_dir, const json_t *keys, char why[static WHY
         return good;
 }
 
-/* Checks that every node is online and has no pending change in its configuration files, because the reloads
- * must change nothing but the keys. */
+/* Checks that every node is online, and that its configuration files match its running configuration. The
+ * rotation reloads each node, and these reloads must not put pending edits into effect. */
 static bool all_are_ready(const struct session *s, char why[static WHY_SIZE])
 {
         for (int i = 0; i < s->count; i++) {

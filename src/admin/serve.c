@@ -114,8 +114,8 @@ static json_t *op_prepare(struct server *s, const json_t *request, char why[stat
         return response;
 }
 
-/* Makes the staged version the current one. havend is notified first, so that it finishes the installation if
- * this process dies afterwards. */
+/* Makes the staged version the current one. Before that, asks havend to run the `sync` mode (sync.c), which
+ * finishes the installation if this process dies after recording the version. */
 static bool record(struct server *s, const json_t *version, const json_t *request, char why[static WHY_SIZE])
 {
         return havend_admin(s->o->run_dir, "sync", why) &&
@@ -135,8 +135,9 @@ static json_t *op_commit(struct server *s, const json_t *request, char why[stati
         return response;
 }
 
-/* Records and installs a version that is already decided, if it is greater than this node's version. A
- * failure to install the version is reported in the response, but does not fail the request. */
+/* Handles the request "offer", which passes on a version that some node has already committed. Records and
+ * installs the version if it is newer than this node's. A failure to install the version is reported in the
+ * member "failure" of the response, but does not fail the request. */
 static json_t *op_offer(struct server *s, const json_t *request, char why[static WHY_SIZE])
 {
         json_t *version = version_of(request, why), *current = store_current(s->o);

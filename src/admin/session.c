@@ -80,8 +80,9 @@ static bool connect_missing(struct session *s, bool to_self, char why[static WHY
 
 bool session_connect(struct session *s, bool to_self, char why[static WHY_SIZE])
 {
-        /* The request to open the port is piggybacked on heartbeats, and may have to wait behind other
-         * piggybacked messages. */
+        /* Retry for several heartbeat intervals. The other nodes open their administration port only on
+         * request. That request travels with the heartbeats, and may have to wait behind other messages that
+         * do so too. */
         instant until = instant_add(instant_now(), span_max(span_s(5), span_times(s->config->heartbeat, 8)));
 
         if (to_self && s->config->apply == APPLY_NO)

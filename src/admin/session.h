@@ -36,5 +36,7 @@ json_t *session_ask(struct session *s, int node, json_t *request, char why[stati
 /* Like session_ask(), but for all connected nodes in parallel. Fails if the request fails on any node; `why`
  * then has one line for each such node. */
 bool session_ask_all(struct session *s, json_t *request, char why[static WHY_SIZE]);
-/* Locks the configuration of all connected nodes until the session ends. Each response is then the node's state (serve.c). */
+/* Locks the configuration of all connected nodes until the session ends. Afterwards, each node's `response`
+ * describes its configuration files, its running configuration and its current version (op_lock() in
+ * serve.c). */
 bool session_lock(struct session *s, char why[static WHY_SIZE]);

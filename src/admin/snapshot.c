@@ -118,8 +118,8 @@ json_t *snapshot_without_node(const json_t *disk, const char *path, const char *
                 json_object_set_new(json_array_get(files, 0), "text", encoded_text(text));
                 snapshot = make(c, files);
         } else {
-                char *numbered =
-                        remove_node_from_text(old, node, true); /* with the line numbers of the file */
+                /* Keep the line numbers, so that the errors refer to the original file. */
+                char *numbered = remove_node_from_text(old, node, true);
                 config_free(config_parse(numbered, path, print_error, NULL));
                 free(numbered);
                 admin_fail(

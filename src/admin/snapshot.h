@@ -12,12 +12,14 @@
 
 #include <limits.h>
 
-/* The first line of the flat form. */
+/* The first line of the "flat" text of a snapshot. */
 #define SNAPSHOT_FLAT_MARK "# Written by 'haven apply', with all included files expanded.\n"
 
-/* The files that are to be applied. Their errors are printed on stderr, and their warnings are appended to `notes`. */
+/* Takes a snapshot of the files that are to be applied. Prints their errors on stderr, and appends their
+ * warnings to `notes`. Returns NULL on failure, with the reason in `why`. */
 json_t *snapshot_of_input(const char *path, json_t *notes, char why[static WHY_SIZE]);
-/* The files of `disk`, whose main file is `path`, with the node deleted from the main file. Errors are printed on stderr. */
+/* Returns a copy of the snapshot `disk`, whose main file is `path`, with the node deleted from the main file.
+ * Returns NULL on failure, with the reason in `why`, and prints any configuration errors on stderr. */
 json_t *snapshot_without_node(const json_t *disk, const char *path, const char *node,
                               char why[static WHY_SIZE]);
 /* Takes a snapshot of a node's files as they are, even if they have errors or are missing. */

@@ -1,7 +1,7 @@
-/* The mode `sync` of haven-admin, which finishes the work that a coordinator (apply.c) could not. This mode
- * reverts an unconfirmed version when its deadline passes, installs the current version on this node, and
- * offers the version to the nodes that lack it. Exit status 0 means that all nodes have the version;
- * otherwise haven-core runs this mode again later. */
+/* The mode `sync` of haven-admin, which finishes the work that `haven apply` (apply.c) could not finish
+ * itself. This mode reverts an unconfirmed version when its deadline passes, installs the current version on
+ * this node, and offers the version to the nodes that lack it. Exit status 0 means that all nodes have the
+ * version; otherwise haven-core runs this mode again later. */
 #include "admin/install.h"
 #include "admin/session.h"
 #include "admin/snapshot.h"
@@ -22,8 +22,9 @@ static bool revert(const struct options *o, json_t *version, char why[static WHY
         return true;
 }
 
-/* Reverts the current version if it has expired, and installs it. Sets *ret_version to the current version,
- * or to NULL if there is none. Returns true if nothing remains to be installed. */
+/* Installs the current version on this node. If the version is unconfirmed and its deadline has passed, marks
+ * it as reverted first, so that the previous configuration is installed. Sets *ret_version to the current
+ * version, or to NULL if there is none. Returns true if nothing remains to be installed. */
 static bool update_self(const struct options *o, json_t **ret_version)
 {
         char why[WHY_SIZE];
@@ -44,7 +45,8 @@ static bool update_node(const struct options *o, struct session *s, int node, js
         char why[WHY_SIZE];
         const json_t *status = session_ask(s, node, json_pack("{s:s}", "op", "status"), why);
 
-        /* A node that has a greater version will itself offer that version to this node. */
+        /* There is nothing to do if the node has this version or a newer one. A node with a newer version
+         * will offer it to this node. */
         if (status && version_order(json_object_get(status, "version"), version) >= 0)
                 return true;
         return status &&
@@ -59,8 +61,8 @@ static bool update_others(const struct options *o, json_t *version)
         char why[WHY_SIZE];
         struct session *s = session_new(o->run_dir, why);
         bool done = s != NULL;
-        /* If an operator has since reloaded this node with another configuration, the version may be obsolete
-         * and is not offered. */
+        /* Do not offer the version if it was installed here but this node runs a different configuration. An
+         * operator has then reloaded this node by hand, so the version may be obsolete. */
         bool wanted =
                 s && (snapshot_matches(version_target(version), s->config) || !install_is_done(o, version));
 
@@ -68,8 +70,8 @@ static bool update_others(const struct options *o, json_t *version)
                 (void)session_connect(s, false, why);
         for (int i = 0; wanted && i < s->count; i++)
                 done &= i == s->self || update_node(o, s, i, version);
-        /* After a change to 'apply = no', only a node that was offline during the change still accepts
-         * connections, so do not retry. */
+        /* With the setting 'apply = no', nodes that have this configuration refuse connections. Failures to
+         * connect are then expected, so report success to prevent endless retries. */
         if (wanted && s->config->apply == APPLY_NO)
                 done = true;
         session_free(s);
@@ -86,8 +88,9 @@ int sync_main(const struct options *o)
 
                 done &= !version || update_others(o, version);
                 bool unconfirmed = version_state(version) == VERSION_UNCONFIRMED;
-                /* Wait for the deadline, which a confirmation removes. While a node lacks the version, start
-                 * another round every two seconds. */
+                /* If the version is unconfirmed, sleep until its deadline passes or a confirmation removes
+                 * the deadline. If some node still lacks the version, wake up after two seconds to try again.
+                 * Also stop waiting if haven-core has exited. */
                 for (int i = 0; unconfirmed && (done || i < 20) && getppid() == core &&
                                 store_remaining(o, version).us > 0;
                      i++)

@@ -149,8 +149,8 @@ static glob_t find_history(const struct options *o)
         return found;
 }
 
-/* Links the current version into the history, and removes the oldest entries. A failure, for example on a
- * full disk, only loses this history entry. */
+/* Adds the current version to the history as a hard link, and removes the oldest entries. Errors, such as a
+ * full disk, are ignored, because the only consequence is a missing history entry. */
 static void add_to_history(const struct options *o, const json_t *version)
 {
         char name[96], current[2 * PATH_SIZE], path[2 * PATH_SIZE];
@@ -224,8 +224,9 @@ void store_discard(const struct options *o)
         unlink(store_path(o, "staged.json", path));
 }
 
-/* Returns the path of the deadline file. The file is in the run directory, so that it does not outlive the
- * clock that the deadline refers to. */
+/* Returns the path of the file that holds the deadline for confirming a version. The deadline is a time on a
+ * clock that restarts at boot. The file is therefore kept in the run directory, which does not survive a
+ * reboot. */
 static const char *deadline_path(const struct options *o, char path[static 2 * PATH_SIZE])
 {
         text_format(path, 2 * PATH_SIZE, "%s/%s", o->run_dir, PATH_APPLY_DEADLINE);

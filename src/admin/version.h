@@ -1,17 +1,19 @@
 /* Configuration versions, and their storage in STATE_DIR/config by haven-admin. A version is the result of
  * one `haven apply`:
  *
- *     {"format": 1, "term": N, "number": N, "id": HEX, "state": STATE, "time": SECONDS, "user": NAME, "node":
- *     NAME,
+ *     {"format": 1, "term": N, "number": N, "id": HEX, "state": STATE,
+ *      "time": SECONDS, "user": NAME, "node": NAME,
  *      "next": SNAPSHOT, "previous": SNAPSHOT, "found": BOOL, "ancestors": [DIGEST, ...]}
  *
- * "next" is the new configuration, and "previous" is the one that it replaces. If "found" is true, "previous"
- * did not come from `haven apply`, and is listed under the preceding version number. "ancestors" identifies
- * the configurations that the cluster had earlier.
+ * "next" is the new configuration, and "previous" is the one that it replaces. "found" is true if "previous"
+ * was installed without `haven apply`. Such a configuration has no version of its own, so the history lists
+ * it as version "number" - 1. "ancestors" holds the digests of the configurations that the cluster had
+ * earlier.
  *
  * Versions are totally ordered by term, number, id and state. Every node keeps the greatest version that it
  * has seen, so all nodes that can communicate end up with the same version. The term is the election term of
- * the cluster leader. It orders the changes made on two nodes that were never online at the same time. */
+ * the cluster leader. It decides which change wins if two nodes each accepted a change while the other was
+ * offline. */
 #pragma once
 
 #include "admin/admin.h"
@@ -19,7 +21,8 @@
 #define VERSION_FORMAT 1
 #define VERSIONS_KEPT  20
 
-/* The states are in ascending order, so a confirmation overrides a rollback that it raced with. */
+/* The state of a version. If two copies of a version differ only in their state, the higher value wins. A
+ * confirmation therefore overrides a rollback that happens at the same time. */
 enum version_state { VERSION_APPLIED, VERSION_UNCONFIRMED, VERSION_REVERTED, VERSION_CONFIRMED };
 
 enum version_state version_state(const json_t *version);

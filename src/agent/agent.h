@@ -55,8 +55,8 @@ void agent_make_notes(void);
 /* Returns true if the wait status `status` reports an error that a retry cannot fix, because the machine or
  * the configuration has to change first. */
 bool agent_exit_is_hopeless(int status);
-/* Describes the result of a call for operators, and returns `text`. The description consists of the last
- * reason that the agent gave in `output` and the meaning of its exit status. `status` is a wait status as
- * from waitpid(), or -1. `said` is the message to use if the agent gave no reason, such as the end of its
- * output. */
+/* Writes a description of an agent call's result to `text`, for operators, and returns `text`. The
+ * description combines the last error reason in the agent's `output` with the meaning of the exit status.
+ * `status` is a wait status as from waitpid(), or -1 if there is none. If `output` contains no reason, the
+ * fallback message `said` is used instead; this can be the last lines of the output, for example. */
 const char *agent_explain(int status, const char *output, const char *said, char text[static AGENT_TEXT]);

@@ -296,7 +296,9 @@ int main(int argc, char **argv)
 
         text_copy(c.directory, sizeof(c.directory), variable("HA_SBIN_DIR"));
         if (strcmp(tool, "pacemakerd") == 0) {
-                puts("Pacemaker 2.1.5"); /* This version makes agents get the node name from crm_node. */
+                /* Agents check the Pacemaker version. With this version, they call crm_node, which this
+                 * program emulates, to get the node name. */
+                puts("Pacemaker 2.1.5");
                 return 0;
         }
         if (strcmp(tool, "haven-crm") == 0 || !c.directory[0]) {

@@ -24,9 +24,12 @@
 #include <unistd.h>
 
 #define DESCRIPTION (1 << 20)
-/* A shell agent needs half a second, and several times that on a busy machine. */
-#define LIMIT     span_s(30)
-#define NAMES_MAX 2048 /* In bytes; havend reads only a limited amount of output. */
+/* The time limit for the agent's `meta-data` action. An agent that is a shell script needs about half a
+ * second, and several times as long on a busy machine. */
+#define LIMIT span_s(30)
+/* The maximum length of the list of reloadable parameters, in bytes. havend reads only a limited amount of
+ * this program's output. */
+#define NAMES_MAX 2048
 #define WHY       1024
 
 static json_t *describe(const char *agent, char *why)

@@ -19,7 +19,9 @@ static void __attribute__((noreturn)) child(const struct agent_run *run, int out
             chdir("/") == -1)
                 _exit(127);
         if (null > STDERR_FILENO)
-                close(null); /* LVM warns about inherited descriptors. */
+                /* Close the spare descriptor, because the LVM tools that some agents run warn about inherited
+                 * descriptors. */
+                close(null);
         execve(run->argv[0], run->argv, run->env);
         _exit(127);
 }
@@ -77,7 +79,9 @@ int agent_run(struct agent_run *run)
         bool ended = !error && wait_for(run, pidfd, output[0]);
         if (pid != -1 && !ended) {
                 if (kill(-pid, SIGKILL) == -1)
-                        kill(pid, SIGKILL); /* The child has not called setsid() yet. */
+                        /* The process group does not exist if the child has not called setsid() yet, so kill
+                         * only the child. */
+                        kill(pid, SIGKILL);
         }
         int status = -1;
         while (pid != -1 && waitpid(pid, &status, 0) == -1 && errno == EINTR)

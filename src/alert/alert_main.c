@@ -166,9 +166,10 @@ static size_t take_answer(char *bytes, size_t size, size_t count, void *user)
         return a->n > ANSWER_MAX ? 0 : n;
 }
 
-/* Returns true if the HTTP status means that the server will never accept this particular message. The
- * statuses in `others` mean that the server currently accepts no message at all, for example because of a
- * missing permission, a wrong URL or a rate limit, so a retry may succeed. */
+/* Returns true if the HTTP status means that the server will never accept this particular message. That is
+ * the case for all 4xx statuses except those in `others`. The exceptions mean that the server currently
+ * accepts no message at all, for example because of a missing permission, a wrong URL or a rate limit, so a
+ * retry may succeed. */
 static bool is_final(long status)
 {
         static const short others[] = {401, 402, 403, 404, 405, 407, 408, 421, 423, 425, 429};
@@ -213,11 +214,14 @@ static int call_webhook(struct message *m)
         curl_slist_free_all(headers);
         free(body);
         if (m->probe ? r == CURLE_OK : status >= 200 && status <= 299)
-                return EXIT_SUCCESS; /* A 2xx status counts even if the response was too long to read. */
+                /* A 2xx status means that the message was delivered, even if libcurl aborted the transfer
+                 * because the response body was too long. */
+                return EXIT_SUCCESS;
         origin_of(text_of(m, "url"), origin);
         if (m->probe || status == 0)
                 return fail(origin, m->error[0] ? m->error : curl_easy_strerror(r));
-        bool words = answer.words[0] != '\0' && answer.words[0] != '<'; /* Do not quote an HTML page. */
+        /* The error message quotes the response body, unless the body looks like an HTML page. */
+        bool words = answer.words[0] != '\0' && answer.words[0] != '<';
         printf("%s: HTTP status %ld, expected 200-299%s%s\n", origin, status, words ? ": " : "",
                words ? text_clean(redact(answer.words)) : "");
         return is_final(status) ? TELL_REFUSED : TELL_LATER;
@@ -317,7 +321,8 @@ int main(void)
 
         if (!read_message(&m) || !read_secret(&m) || !read_ca(&m))
                 return TELL_LATER;
-        /* Probe before dropping privileges, because alert programs run with the privileges of havend. */
+        /* Check that the user's alert program is executable before dropping privileges, because the real
+         * delivery runs that program with the privileges of havend. */
         if (m.probe && text_of(&m, "program")[0])
                 return probe_program(text_of(&m, "program"));
         r = sandbox_enter();

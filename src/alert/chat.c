@@ -6,15 +6,16 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* A notification has at most about 500 characters. Discord accepts 4096 characters in an embed, Mattermost
- * 16383 in a post, and Teams 28 KB including the surrounding JSON. */
+/* The limits keep a message within the size that each chat service accepts. One notification has at most
+ * about 500 characters. Discord accepts 4096 characters in an embed, Mattermost 16383 in a post, and Teams 28
+ * KB including the surrounding JSON. */
 size_t chat_most(enum webhook_style style)
 {
         return style == WEBHOOK_DISCORD ? 7 : style == WEBHOOK_TEAMS ? 15 : 25;
 }
 
-/* Writes `text`, replacing the characters that would end the code block, or that the chat service interprets
- * even inside a code block. */
+/* Writes `text` for use inside a Markdown code block. Replaces backticks, which would end the block, and the
+ * characters that the chat service interprets even inside a code block. */
 static void put(FILE *to, enum webhook_style style, const char *text)
 {
         for (; *text != '\0'; text++) {

@@ -21,7 +21,9 @@
 #define VARIABLE_SIZE 512
 #define ARGUMENTS_MAX 64
 #define SAID_MAX      16384
-#define GRACE         span_s(2) /* Extra time for haven-alert, which enforces the timeout itself. */
+/* Added to the timeout before haven-alert is killed, so that haven-alert can first report the timeout
+ * itself. */
+#define GRACE         span_s(2)
 #define PROBE_TIMEOUT span_s(20)
 #define PATH          "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
@@ -31,6 +33,7 @@ struct delivery {
         uv_timer_t *timer; /* Freed after libuv has closed the handle. */
         int output;        /* Read end of the child's output pipe, or -1 if there is none. */
         bool cut;
+        /* The child was killed because it exceeded the timeout. */
         delivery_done_fn *on_done;
         void *user;
 };
@@ -234,12 +237,13 @@ static span timeout_of(const struct delivery_setup *s)
 {
         if (!is_probe(s))
                 return s->alert->timeout;
-        /* The timeout of an alert program is unrelated to the time that haven-alert needs for a probe. */
+        /* For an alert that runs a program, the configured timeout limits that program. A probe runs
+         * haven-alert instead of the program, so the configured timeout does not apply. */
         return s->alert->argv ? PROBE_TIMEOUT : span_min(s->alert->timeout, PROBE_TIMEOUT);
 }
 
-/* Returns the destination settings of the alert as JSON. If `only` is not empty, it replaces the
- * recipients. */
+/* Returns the destination settings of the alert as JSON. If `only` is not empty, the message is addressed to
+ * that one mail recipient instead of the configured recipients. */
 static json_t *settings_json(const struct delivery_setup *s, const char *only)
 {
         const struct config_alert *a = s->alert;
@@ -373,7 +377,8 @@ static const char *read_said(struct delivery *d, char text[static SAID_MAX])
 static enum delivery_end end_of(const struct delivery *d, int status)
 {
         if (d->cut || !WIFEXITED(status) || (WEXITSTATUS(status) != 0 && d->output == -1))
-                /* The exit status of a user's program cannot signal a permanent rejection. */
+                /* Only haven-alert (whose output is captured) can report a permanent rejection. Every failure
+                 * of a user's alert program is retried, as is a child that timed out or was killed. */
                 return DELIVERY_LATER;
         return WEXITSTATUS(status) == 0   ? DELIVERY_TOLD
                : WEXITSTATUS(status) == 3 ? DELIVERY_REFUSED

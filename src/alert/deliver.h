@@ -35,7 +35,8 @@ struct delivery_setup {
         const struct notice *notice; /* Array of `count` notifications; exactly one for exec and mon. */
         size_t count;                /* If 0, haven-alert only probes the destination and delivers nothing. */
         const char *id;              /* Message ID, which stays the same across retries. */
-        unsigned dropped;            /* Number of earlier notifications that were dropped. */
+        /* Number of earlier notifications for this alert that were dropped instead of delivered. */
+        unsigned dropped;
         delivery_done_fn *on_done;
         void *user;
 };
@@ -47,6 +48,6 @@ size_t deliver_most(const struct config_alert *a);
 /* Starts a delivery. Returns 0, or a negative errno if the delivery could not be started; `on_done` is then
  * not called. */
 int deliver(const struct delivery_setup *setup, struct delivery **ret_delivery);
-/* Kills the child process and frees the delivery without calling `on_done`. If the process continued, it
- * would duplicate the message when the notification is delivered again. */
+/* Aborts a delivery: kills the child process and frees `d` without calling `on_done`. The child must not keep
+ * running, because the notification stays queued and would then be delivered twice. */
 void delivery_release(struct delivery *d);

@@ -17,7 +17,8 @@
 
 #define RETRY_MOST    span_s(900)
 #define CLOCK_STEP_US 1000000LL
-/* How long a single mail recipient is retried. Mail servers use the same limit (RFC 5321 4.5.4.1). */
+/* How long delivery is retried for a mail recipient that the server deferred while accepting the other
+ * recipients. Mail servers give up after the same time (RFC 5321 4.5.4.1). */
 #define ALONE_MOST_US (5 * 86400000000LL)
 
 /* Returns the timestamp for a new notification. The timestamps of one node keep increasing even if its clock
@@ -178,8 +179,9 @@ void desk_raise(struct desk *d, unsigned on, const char *kind, const char *subje
         for (int i = 0; i < (int)d->config->alert_count; i++) {
                 const struct config_alert *a = &d->config->alert[i];
 
-                /* Skip escalation alerts (setting `unacknowledged`). These events are not ongoing failures,
-                 * so nobody can acknowledge them. */
+                /* Skip escalation alerts (setting `unacknowledged`), which fire only when nobody has
+                 * acknowledged a failure for some time. Events about nodes and groups are not ongoing
+                 * failures and cannot be acknowledged. */
                 if ((a->on & on) == 0 || !is_about(a, subject) || a->unacknowledged.us > 0)
                         continue;
                 if (id != NULL)
@@ -206,8 +208,9 @@ static struct sent read_sent(const struct desk *d, const char *alert)
         return s;
 }
 
-/* Informational notifications may use only three quarters of the rate limit (`most`). Otherwise the many
- * notifications from the start of a large cluster could delay the report of a subsequent node failure. */
+/* Informational notifications (`news`) may use only three quarters of the messages that the rate limit
+ * (`most`) allows. The rest is reserved for failures. Otherwise the many notifications that a large cluster
+ * produces at startup could delay the report of a node failure shortly afterwards. */
 span desk_allowed_in(const struct desk *d, const struct config_alert *a, bool news)
 {
         const struct sent s = read_sent(d, a->name);
@@ -244,14 +247,16 @@ static void failed(struct teller *t, const char *why)
                 log_info("alert %s: %s", t->name, text);
         text_copy(t->trouble, sizeof(t->trouble), why);
         if (t->count == 1)
-                /* A batch of several notifications is kept, so that the retry is the same mail with the same
-                 * Message-ID. A single notification is selected again. */
+                /* The batch holds a single notification, so clear it: the retry may then choose a different
+                 * notification (see next_of()). A batch of several notifications is kept instead, so that its
+                 * retry is the same mail with the same Message-ID. */
                 t->count = 0;
         arm(d, t->delay);
 }
 
-/* Erases the batch from the alert state. For each recipient in `left` (one per line), queues a copy of each
- * notification that is addressed to that recipient only. */
+/* Erases the notifications of the finished batch from the alert state. `left` lists the mail recipients, one
+ * per line, that have not received the message yet. For each of these recipients, each notification is queued
+ * again as a copy that is addressed to that recipient only. */
 static void finish_batch(struct teller *t, const char *left)
 {
         struct desk *d = t->desk;
@@ -278,8 +283,10 @@ static void finish_batch(struct teller *t, const char *left)
         t->bare = false;
 }
 
-/* Handles a permanently rejected message. Halves the batch size until the offending notification is isolated,
- * then retries that notification without its text, and finally drops it. */
+/* Handles a message that the recipient has rejected permanently. Each call takes one step. If the message
+ * held several notifications, the batch size is halved, in order to find the notification that causes the
+ * rejection. A single rejected notification is retried without its text. If that is rejected too, the
+ * notification is dropped. */
 static void refused(struct teller *t, const char *why)
 {
         struct desk *d = t->desk;
@@ -388,8 +395,9 @@ static void tell(struct teller *t, const struct config_alert *a)
         }
 }
 
-/* Returns the index of the notification to try next. An alert program that fails for one notification may
- * succeed for another, so the notifications are tried in rotation while deliveries fail. */
+/* Returns the index in `list` of the notification to deliver next. This is normally 0, the most urgent one.
+ * While deliveries are failing, the notifications take turns instead, because an alert program that fails for
+ * one notification may succeed for another. */
 static size_t next_of(const struct teller *t, const struct waiting *list, size_t count)
 {
         for (size_t i = 0; i < count && t->delay.us > 0; i++)
@@ -410,7 +418,9 @@ static span teller_look(struct teller *t, const struct config_alert *a)
         if (t->delivery != NULL)
                 return SPAN_ZERO;
         if (t->count > deliver_most(a))
-                t->count = 0; /* A reload has changed the type of the alert. */
+                /* The batch is too large, because a reload has changed the type of the alert. Form a new
+                 * batch. */
+                t->count = 0;
         if (read_batch(t, unused) == 0) {
                 size_t waiting = collect(t, list);
                 size_t room = deliver_most(a), most = t->most > 0 && t->most < room ? t->most : room;
@@ -436,8 +446,9 @@ static span teller_look(struct teller *t, const struct config_alert *a)
         return SPAN_ZERO;
 }
 
-/* Creates a `struct teller` for each alert, and for each mail recipient that is retried separately. Erases
- * such retries once they are older than ALONE_MOST_US. */
+/* Ensures that a delivery state (`struct teller`) exists for each alert, and for each mail recipient that is
+ * retried separately. Also gives up on the notifications for such a recipient once they are older than
+ * ALONE_MOST_US. */
 static void find_tellers(struct desk *d)
 {
         const struct board_record *r;

@@ -24,7 +24,9 @@
 enum desk_role {
         DESK_WAITS, /* Another node delivers. */
         DESK_LEADS,
-        DESK_ALONE, /* No leader is known. This node delivers what no other node has. */
+        /* No leader is known. This node delivers only the notifications that it created itself and that no
+         * other node has received. */
+        DESK_ALONE,
 };
 
 struct desk;
@@ -42,8 +44,9 @@ struct desk_hooks {
  * haven-alert. Returns 0 or a negative errno. */
 int desk_new(uv_loop_t *loop, const struct config *config, int self, struct board *board, const char *program,
              const struct desk_hooks *hooks, struct desk **ret_desk);
-/* Frees the queue and aborts the deliveries in progress. Their notifications stay in the alert state and are
- * delivered by the next queue. The event loop must run once more to close the timers. */
+/* Frees the queue and aborts the deliveries in progress. Their notifications stay in the replicated alert
+ * state, so they are delivered later by a newly created queue or by another node. The event loop must run
+ * once more to close the timers. */
 void desk_free(struct desk *d);
 /* Switches to a new configuration. Discards the notifications of removed alerts and retries failed deliveries
  * at once. */
@@ -70,7 +73,8 @@ struct desk_view {
         char trouble[320]; /* Why deliveries are failing or delayed ("alert mail: ..."), or empty. */
 };
 void desk_view(const struct desk *d, struct desk_view *ret_view);
-/* Raises a problem for the notifications that this node cannot deliver or has dropped. */
+/* Reports problems to `to` if notifications cannot be delivered, were dropped recently, or are delayed by the
+ * rate limit. */
 void desk_problems(const struct desk *d, const struct problem_sink *to);
 /* Retries the failed deliveries of `alert` without further delay. NULL selects all alerts. */
 void desk_retry(struct desk *d, const char *alert);

@@ -14,11 +14,16 @@ struct teller {
         char only[NOTICE_ONLY];    /* The single recipient, or empty for all recipients of the alert. */
         struct delivery *delivery; /* The delivery in progress, or NULL. */
         uint64_t batch[DELIVER_BATCH_MAX];
-        size_t count;          /* Number of keys in `batch`. Retries use the same batch. */
-        size_t most;           /* Batch size limit while a rejected notification is being isolated, or 0. */
-        bool bare;             /* The single notification is sent without its text, which was rejected. */
-        struct waiting passed; /* The notification that was tried last; see next_of() in desk.c. */
-        span delay;            /* Current retry delay, or zero if the last attempt succeeded. */
+        size_t count; /* Number of keys in `batch`. Retries use the same batch. */
+        /* Reduced batch size, used to find out which notification of a rejected message caused the rejection.
+         * 0 means no reduction. */
+        size_t most;
+        /* The batch is one notification that was rejected, and is being sent again without its text. */
+        bool bare;
+        /* The first notification of the latest batch. After a failed delivery, the next attempt starts with
+         * the notification that follows it in the queue. */
+        struct waiting passed;
+        span delay; /* Current retry delay, or zero if the last attempt succeeded. */
         instant retry;
         unsigned dropped; /* Notifications dropped since the last successful delivery. */
         instant dropped_at;

@@ -63,8 +63,9 @@ static void read_queue(const struct desk *d, struct queue *q)
         }
 }
 
-/* Returns true if the last delivery failed and notifications are still pending. The error is out of date once
- * another node has delivered the notifications. */
+/* Returns true if the last delivery for `t` failed and notifications for `t` are still pending. Without
+ * pending notifications, another node has delivered them in the meantime, and the stored error is
+ * obsolete. */
 static bool is_failing(const struct teller *t)
 {
         const struct board_record *r;
@@ -128,7 +129,8 @@ void desk_view(const struct desk *d, struct desk_view *ret_view)
                         view_limit(d, &d->config->alert[i], q.waits[i] == WAITS_NEWS, v);
 }
 
-/* Informational notifications are delayed by design, so only a delayed failure is a problem. */
+/* Raises a problem for each alert whose rate limit is delaying the notification of a failure. A delayed
+ * informational notification is expected and raises no problem. */
 static void raise_limits(const struct desk *d, const struct problem_sink *to)
 {
         char object[PROBLEM_OBJECT_SIZE], window[DURATION_TEXT];

@@ -19,7 +19,9 @@ struct session {
         char reply[REPLY_MAX]; /* The first line of the latest reply, or why there is no reply. */
 };
 
-/* Waits for the socket if libcurl would have blocked. Returns false if the session has failed. */
+/* Decides whether to repeat a send or receive call that transferred nothing and returned `r`. If the call
+ * would have blocked, waits until the socket is ready and returns true. On an error or a timeout, stores the
+ * reason in `s->reply` and returns false. */
 static bool can_retry(struct session *s, CURLcode r, short events)
 {
         struct pollfd p = {.fd = s->fd, .events = events};
@@ -81,8 +83,8 @@ static bool command(struct session *s, const char *verb, const char *argument)
         return line[0] == '2';
 }
 
-/* Only ASCII addresses are probed. Other addresses depend on SMTP extensions that libcurl negotiates only
- * when it sends a mail. */
+/* Returns true if `text` contains only ASCII characters. The probe skips all other addresses, because they
+ * depend on SMTP extensions that libcurl negotiates only when it really sends a mail. */
 static bool is_ascii(const char *text)
 {
         for (; *text != '\0'; text++)

@@ -26,7 +26,7 @@ struct talk {
         size_t size, sent;
         const json_t *to;
         int rcpt;                /* Index of the recipient in the latest RCPT command, or -1. */
-        bool naming;             /* The reply to that RCPT command is pending. */
+        bool naming;             /* A RCPT command has been sent, and its reply has not arrived yet. */
         bool body;               /* The server has asked for the mail body (reply 354). */
         int code;                /* Code of the latest error reply, or 0 if there is none. */
         char said[SAID_MAX];     /* Text of the latest error reply. */
@@ -96,7 +96,9 @@ static int on_talk(CURL *curl, curl_infotype type, char *bytes, size_t n, void *
         if (type == CURLINFO_HEADER_IN)
                 hear(t, bytes, n);
         if (type == CURLINFO_HEADER_OUT && n > 5 && strncasecmp(bytes, "QUIT", 4) != 0)
-                t->code = 0; /* The session continues, so the previous error was not fatal. */
+                /* Libcurl is sending a command other than QUIT, so the previous error reply did not end the
+                 * session. Forget that error. */
+                t->code = 0;
         if (type == CURLINFO_HEADER_OUT && n > 5 && strncasecmp(bytes, "RCPT ", 5) == 0) {
                 t->rcpt++;
                 t->naming = true;
@@ -126,8 +128,9 @@ static void own_name(const struct message *m, char name[static 256])
                 freeaddrinfo(found);
 }
 
-/* Configures TLS. Certificates are verified only if TLS is required (`tls = require` or an smtps URL).
- * Opportunistic TLS accepts any certificate, because it would also accept no encryption. */
+/* Configures TLS. Certificates are verified only if TLS is required (`tls = require` or an smtps URL). With
+ * optional TLS, verification would add no security, because the mail would also be sent without any
+ * encryption. */
 static void set_tls(const struct message *m, const char *url)
 {
         const char *tls = text_of(m, "tls");
@@ -167,7 +170,8 @@ static CURLcode perform_with_login(struct message *m, struct talk *t)
         memcpy(error, m->error, sizeof(error));
         for (size_t i = 0; i < COUNT(ways) && r == CURLE_LOGIN_DENIED; i++) {
                 curl_easy_setopt(m->curl, CURLOPT_LOGIN_OPTIONS, ways[i]);
-                /* Send the single message of PLAIN as the initial response. */
+                /* For PLAIN, send the credentials together with the AUTH command (a SASL "initial
+                 * response"). */
                 curl_easy_setopt(m->curl, CURLOPT_SASL_IR, i == 0 ? 1L : 0L);
                 r = perform(m, t);
         }

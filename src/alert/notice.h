@@ -1,5 +1,7 @@
-/* A notification ("notice") that is addressed to one alert: its encoding in the replicated alert state, and
- * its formatting in messages. Used by the alert queue in haven-core. These functions have no side effects. */
+/* A notification ("notice") is one event that must be reported to one destination, which is configured in an
+ * `alert` section. This header declares how notifications are encoded in the replicated alert state, and how
+ * they are formatted in messages. The alert queue in haven-core uses these functions, which have no side
+ * effects. */
 #pragma once
 
 #include "config/config.h"
@@ -14,8 +16,8 @@
 
 struct notice {
         char alert[NAME_SIZE]; /* Name of the alert. */
-        unsigned on;           /* One bit of enum alert_on. */
-        char kind[24];         /* The event type (view.h), or "watch". */
+        unsigned on;   /* The class of the event, such as ALERT_DOWN: exactly one bit of enum alert_on. */
+        char kind[24]; /* The event type (view.h), or "watch". */
         char subject[WATCHED_NAME];
         char text[NOTICE_TEXT];
         char node[NAME_SIZE];   /* The node that reported the event. */
@@ -33,8 +35,8 @@ int notice_decode(const uint8_t *bytes, size_t size, struct notice *ret_notice);
 /* Formats a time as "2026-11-21T12:00:05Z". Returns `text`. */
 const char *notice_time(int64_t wall_us, char text[static NOTICE_TIME]);
 
-/* Return the subject line and the body of a mail. The body has one paragraph per notification. The caller
- * frees each result. */
+/* notices_subject() returns the subject line of a mail about `count` notifications, and notices_body()
+ * returns its body, with one paragraph per notification. The caller frees each result. */
 char *notices_subject(const char *cluster, const struct notice *n, size_t count);
 char *notices_body(const char *cluster, const struct notice *n, size_t count);
 /* Returns `text` as a JSON string. Invalid UTF-8 is replaced, so that one bad byte does not cause the loss of

@@ -13,9 +13,10 @@ struct waiting {
 };
 
 struct waiting waiting_of(uint64_t key, const struct notice *n);
-/* Sorts failures before informational notifications, and each class by age, the oldest first. An
- * informational notification is sorted like a failure if its subject has failed since, so that the last
- * message about a subject shows its current state. */
+/* Sorts `list` into delivery order: failures come before informational notifications, and within each class
+ * the oldest comes first. There is one exception. An informational notification is treated as a failure if
+ * the list has a later failure of the same subject. Otherwise an old "up" would be delivered after the newer
+ * "down", and the last message would show the wrong state. */
 void waiting_sort(struct waiting *list, size_t count);
 int waiting_compare(const void *a, const void *b);
 /* Returns the timestamp of the oldest entry. `count` must be at least 1. */

@@ -9,11 +9,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* The interval plus the longest possible probe is less than a minute. */
+/* Time between probes of an alert. It is chosen so that a delivery problem is detected within a minute, even
+ * if the probe runs until its timeout. */
 #define INTERVAL span_s(35)
-/* A probe that has failed after this long needs no second probe for confirmation. */
+/* A failed probe is normally confirmed by a second probe before a problem is reported. A probe that took at
+ * least this long to fail is reported without confirmation. */
 #define SLOW_FAILURE span_s(8)
-/* Repeated failed logins can lock an account, so the interval doubles up to this limit. */
+/* Upper limit of the time between probes while the mail server rejects the login. That time doubles with each
+ * rejection, because repeated failed logins can lock the account. */
 #define LOGIN_RETRY_MAX span_s(900)
 
 static const struct problem_type alert_not_ready = {

@@ -53,9 +53,10 @@ static void drop(struct sent *s, size_t i)
         s->count--;
 }
 
-/* Merges two adjacent entries into the later one, so that the rate limit can only become stricter. Chooses
- * the pair with the smallest error, which is the number of messages moved times the time between the
- * entries. */
+/* Frees one entry of the full history by merging two adjacent entries. The messages of the earlier entry are
+ * counted as if they had been sent at the time of the later one, so merging can only make the rate limit
+ * stricter. The function chooses the pair that distorts the history least, measured as the number of messages
+ * moved times the time between the two entries. */
 static void join_two(struct sent *s)
 {
         int64_t least = INT64_MAX;

@@ -19,13 +19,15 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#define TICK_MS 1000 /* Interval between the views sent to a `watch` client when nothing changes. */
-/* Delay from an event to the next view, so that a burst of events produces only one view. */
+/* Interval at which a `watch` client is sent the cluster state (a view) even if nothing changes. */
+#define TICK_MS 1000
+/* Delay between an event and the update that `watch` clients are sent, so that a burst of events produces
+ * only one update. */
 #define SOON_MS 50
 
 struct api {
         uv_pipe_t server;
-        uv_timer_t tick; /* Runs while there are clients. */
+        uv_timer_t tick; /* Fires every TICK_MS while there are clients. */
         uv_timer_t soon;
         int handles; /* Number of libuv handles not yet closed. Closing the last one frees the api. */
         struct api_hooks hooks;
@@ -54,8 +56,8 @@ static json_t *wrapped(const char *key, json_t *value)
         return json;
 }
 
-/* Zeroes the view. Leaves the unused groups and the problems untouched, so that they occupy no physical
- * memory. */
+/* Zeroes the view, except for the unused entries of `group` and the whole array `problem`. These arrays are
+ * large, and pages that are never written occupy no physical memory. */
 static void clear_view(struct view *v)
 {
         size_t used = offsetof(struct view, group) + (size_t)v->group_count * sizeof(v->group[0]);
@@ -117,7 +119,9 @@ static void send_event(void *user, const struct view_event *e)
         client_send(user, wrapped("event", view_event_to_json(e)));
 }
 
-/* Creates the pending reply for a request that is answered later: a command, or a query to other nodes. */
+/* Creates the handle through which a hook later responds to the client's request. This is used for commands
+ * and for queries that involve other nodes. The client's further requests wait until the response has been
+ * sent. */
 static struct api_reply *owe(struct client *c)
 {
         c->reply = calloc(1, sizeof(*c->reply));
@@ -361,7 +365,7 @@ void api_forget(struct api *api, struct client *c)
                         api->client[i] = NULL;
         api->client_count--;
         if (api->client_count == 0)
-                uv_timer_stop(&api->tick); /* Let an idle haven-core sleep. */
+                uv_timer_stop(&api->tick); /* With no clients, the timer would wake haven-core needlessly. */
 }
 
 static void on_excess_closed(uv_handle_t *handle)
@@ -387,8 +391,8 @@ static void turn_away(uv_stream_t *server)
         uv_close((uv_handle_t *)pipe, on_excess_closed);
 }
 
-/* Returns true if the read-only clients are within their limit. On a socket that accepts commands they may
- * use only half of the slots, so that they cannot lock operators out. */
+/* Returns true if the number of read-only clients is within its limit. On a socket that accepts commands,
+ * read-only clients may use only half of the client slots, so that operators can always connect. */
 static bool has_place(const struct api *api)
 {
         int looking = 0;
@@ -483,7 +487,8 @@ static int listen_on(struct api *api, const char *path)
                 api->path[0] = '\0';
                 return error;
         }
-        /* Set the mode before listen(). Until then nobody can connect, whatever mode the umask produced. */
+        /* Set the file mode before listen(). No client can connect before listen(), so the mode that the
+         * umask gave the socket is never exposed. */
         if (chmod(path, 0660) == -1)
                 return -errno;
         return uv_listen((uv_stream_t *)&api->server, API_CLIENTS_MAX, on_connection);

@@ -1,13 +1,13 @@
 /* The control socket, over which haven(8), scripts and the dashboard send queries and commands. The server
  * runs in the event loop of haven-core or of the witness.
  *
- * The socket is a stream socket on which each line is one JSON object. The responses to requests (request.h)
- * are:
+ * The socket is a stream socket on which each line is one JSON object. The table shows each response, and the
+ * request (request.h) that it answers:
  *
  *     {"ok": true, "view": {...}}         status
  *     {"ok": true, "checks": {...}}       checks
  *     {"ok": true, "text": "..."}         explain, and every command that succeeded
- *     {"ok": false, "error": "..."}       the reason and the remedy, with a "code" (error.h)
+ *     {"ok": false, "error": "..."}       any request that failed; also has a "code" (error.h)
  *     {"ok": true, "lvs": {...}}          lvs
  *     {"ok": true, "cases": [...]}        foresee
  *     {"ok": true, "database": {...}}     database
@@ -45,7 +45,7 @@
 #define API_UNREAD_MAX (4 * 1024 * 1024)
 /* Timeout for a client that neither sends requests nor reads responses. */
 #define API_PATIENCE  span_s(30)
-#define API_TEXT_SIZE 16384 /* Buffer size for an explanation. */
+#define API_TEXT_SIZE 16384 /* Size of the buffer for the text that the hook `explain` returns. */
 
 struct api;
 struct api_reply;
@@ -54,8 +54,8 @@ struct api_reply;
 enum api_right {
         API_MAY_NOTHING,
         API_MAY_LOOK,
-        /* May send the commands accepted by request_is_daily(), even on a read-only socket, but must name the
-         * user in `who`. */
+        /* May also send the routine commands that request_is_daily() accepts, even on a read-only socket.
+         * Each such command must name the user who issued it in its member `who`. */
         API_MAY_MOVE,
         API_MAY_ORDER,
 };
@@ -70,20 +70,21 @@ struct api_hooks {
          * validated. The hook must respond exactly once, with api_reply_send() or one of its variants, either
          * during the call or later. */
         void (*command)(void *user, const struct request *c, struct api_reply *reply);
-        /* Returns a new reference to the response to `checks`, which lists everything that is monitored. */
+        /* Returns a new reference to the response to the request `checks`, which lists all health checks and
+         * their results. */
         json_t *(*checks)(void *user);
-        /* Returns a new reference to the tables of this node's directors. The hook is NULL if the node has no
-         * director. */
+        /* Returns a new reference to the load balancing tables of this node's directors (load balancers). The
+         * hook is NULL if the node has no director. */
         json_t *(*lvs)(void *user);
-        /* Simulates failures, and stores a new reference to the resulting cases in `ret_cases`. Returns 0, or
-         * a negative errno with the error message in `text`. */
+        /* Simulates failures, and stores in `ret_cases` a new reference to an array with the outcome of each
+         * simulated failure. Returns 0, or a negative errno with the error message in `text`. */
         int (*foresee)(void *user, const struct request *r, char *text, size_t size, json_t **ret_cases);
         /* Collects the last `count` events of all nodes. Responds with api_reply_events(), or with
          * api_reply_send() on error. */
         void (*gather)(void *user, int count, struct api_reply *reply);
-        /* Set only by a daemon that is not a cluster node. Returns a new reference to the response to
-         * `status`, which is sent as the member `report_name`. Such a daemon supports no other request, and
-         * its other hooks are NULL. */
+        /* Set only by a daemon that is not a cluster node, such as the witness. Returns a new reference to
+         * the daemon's status. The response to `status` contains this value under the key given in
+         * `report_name`. Such a daemon supports no other request, and its other hooks are NULL. */
         json_t *(*report)(void *user);
         const char *report_name;
         /* Returns the permissions of a client that has connected. If the hook is NULL, every client may do
@@ -111,11 +112,12 @@ void api_free(struct api *api);
  * the remedy in `text`. It is safe to call this function after the client has disconnected. */
 void api_reply_send(struct api_reply *reply, int error, const char *text);
 
-/* Marks the requested state as already in effect, so that a successful response gets "changed": false. Call
- * it before api_reply_send(). */
+/* Notes that the command had nothing to change, so that a successful response gets "changed": false. Call
+ * this function before api_reply_send(). */
 void api_reply_unchanged(struct api_reply *reply);
 
-/* Refuses a command with a more specific code than its errno would give, and frees `reply`. */
+/* Responds to a command with an error, and frees `reply`. Unlike api_reply_send(), which derives the error
+ * code from an errno, this function lets the caller choose the code. */
 void api_reply_refuse(struct api_reply *reply, enum api_error code, const char *text);
 
 /* Answers a command with `value` as the member `key`, and frees `reply`. Takes over the reference. */

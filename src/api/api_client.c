@@ -77,7 +77,8 @@ static size_t send_now(struct client *c, const char *bytes, size_t n)
         uv_buf_t buffer = uv_buf_init((char *)bytes, (unsigned)n);
         int sent = client_fetched_all(c) ? uv_try_write((uv_stream_t *)&c->pipe, &buffer, 1) : 0;
 
-        return sent > 0 ? (size_t)sent : 0; /* The caller's uv_write() detects any error. */
+        /* An error is ignored here, because the caller's uv_write() will report it. */
+        return sent > 0 ? (size_t)sent : 0;
 }
 
 void client_send_bytes(struct client *c, const char *bytes, size_t n)
@@ -89,7 +90,8 @@ void client_send_bytes(struct client *c, const char *bytes, size_t n)
         n -= sent;
         if (n == 0)
                 return;
-        /* A single response may exceed the limit, for example a table of 10 000 servers. */
+        /* Disconnect a client that lets too much output pile up. The limit does not apply if nothing is
+         * queued yet, because a single response can be larger, for example a table of 10 000 servers. */
         size_t unread = uv_stream_get_write_queue_size((uv_stream_t *)&c->pipe);
         if (unread > 0 && unread + n > API_UNREAD_MAX) {
                 log_warning(
@@ -142,7 +144,8 @@ void client_work(struct client *c)
         size_t done = 0;
 
         if (c->working)
-                /* Recursive call after a command completed immediately. The outer call continues its loop. */
+                /* This is a recursive call, made because a command completed immediately. The loop in the
+                 * outer call will process the remaining lines. */
                 return;
         c->working = true;
         while (!c->closing && !c->reply && done < c->input_used) {
@@ -152,8 +155,8 @@ void client_work(struct client *c)
 
                 if (!newline && !c->ended)
                         break;
-                /* The last line may lack its newline. A truncated JSON object does not parse, so it cannot be
-                 * misinterpreted. */
+                /* After EOF, accept a last line that has no newline. This is safe even if the line was cut
+                 * off, because a truncated JSON object fails to parse. */
                 size_t n = newline ? (size_t)(newline - line) : left;
                 done += newline ? n + 1 : n;
                 api_answer(c->api, c, line, n);
@@ -203,8 +206,9 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buffer)
                 return;
         }
         if (n < 0 && n != UV_ENOBUFS) {
-                /* This includes EOF from a subscriber, which would otherwise be noticed only at the next
-                 * event. */
+                /* Drop the client after a read error. Also drop a client that has subscribed to events or
+                 * views and has sent EOF. Otherwise its slot would stay occupied until the next write to it
+                 * fails. */
                 client_drop(c);
                 return;
         }
@@ -215,7 +219,8 @@ static void on_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buffer)
         }
         if (c->closing || c->input_used < API_REQUEST_SIZE_MAX)
                 return;
-        /* The buffered requests are waiting for the response to an earlier one. */
+        /* The input buffer is full. If it holds complete lines, they are waiting for the response to an
+         * earlier request, so pause reading. Otherwise a single line is too long. */
         if (memchr(c->input, '\n', c->input_used)) {
                 c->stopped = true;
                 uv_read_stop(stream);

@@ -17,8 +17,8 @@ struct client {
         size_t input_room;
         struct api_reply *reply; /* The pending reply of the command in progress, or NULL. */
         enum client_follows follows;
-        /* Time since the client last sent or read anything, counting only the time in which the event loop
-         * ran. */
+        /* Idle time: the time since the client last sent or read anything. Time during which the event loop
+         * was not running is not counted. */
         span quiet;
         bool working; /* client_work() is running. */
         bool stopped; /* Reading is paused, because the input buffer is full of unanswered requests. */
@@ -46,11 +46,12 @@ void client_send_bytes(struct client *c, const char *bytes, size_t n);
 /* Resets the idle time, because the client has sent a request or read a response. */
 void client_is_active(struct client *c);
 /* Adds `passed` to the client's idle time, and disconnects the client when the idle time reaches
- * API_PATIENCE. A client that is only waiting for output is kept. `passed` is the nominal timer interval
- * rather than the measured time, so that a hang of this process does not count against the client. */
+ * API_PATIENCE. A client is not disconnected while it waits for a response or for subscribed updates,
+ * provided that it has read all output so far. `passed` is the nominal timer interval rather than the
+ * measured time, so that a hang of this process does not count against the client. */
 void client_check_patience(struct client *c, span passed);
 
 /* Handles one request line. This function and the next are implemented in api.c. */
 void api_answer(struct api *api, struct client *c, const char *line, size_t n);
-/* Frees the client's slot. */
+/* Removes the client from the table of connected clients. */
 void api_forget(struct api *api, struct client *c);

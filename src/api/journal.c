@@ -22,7 +22,8 @@
 struct journal {
         struct journal_disk *disk;
         uint64_t last; /* Number of the last event. */
-        /* The newest lines in the file's format. Trimming always keeps the last JOURNAL_READ_MAX lines. */
+        /* The newest lines, in the same format as in the file. When old lines are discarded to make room, the
+         * last JOURNAL_READ_MAX lines are always kept. */
         char *text;
         size_t used, room;
 };
@@ -87,7 +88,9 @@ static void keep(struct journal *j, const char *lines, size_t n)
                 j->used -= (size_t)(newest - j->text);
                 memmove(j->text, newest, j->used);
                 while (j->used + n >
-                       j->room / 4 * 3) /* Keep a quarter free, or every append would have to trim. */
+                       /* Grow the buffer until a quarter of it is free. Otherwise nearly every append would
+                        * have to discard old lines. */
+                       j->room / 4 * 3)
                         j->room *= 2;
                 j->text = realloc(j->text, j->room);
                 assert(j->text);
@@ -107,7 +110,8 @@ static int read_back(struct journal *j, const char *path, char *buffer)
                 return 0;
         ssize_t n = file_read(path, buffer, FILE_SIZE_MAX);
         if (n == -EFBIG)
-                return 0; /* haven did not write this file. Rotation will replace it. */
+                /* The file is too large to be haven's own. Ignore it; the next rotation replaces it. */
+                return 0;
         if (n < 0)
                 return (int)n;
         /* Anything after the last newline is a line that a power failure left incomplete. */

@@ -17,19 +17,20 @@
 #include <time.h>
 #include <unistd.h>
 
-/* Bytes of events to queue while the disk hangs. The kernel may grant less. */
+/* Requested capacity, in bytes, of the pipe in which events queue up while the disk hangs. The kernel may
+ * grant less. */
 #define WAITING_MAX (1024 * 1024)
 #define PATIENCE_S  2 /* Seconds to wait for a hung disk when closing. */
 
-/* Lines reach the thread through a pipe. The event loop therefore shares no lock with the thread, and the
- * kernel limits the queue. */
+/* The event loop passes lines to the worker thread through a pipe. The two therefore share no lock, and the
+ * capacity of the pipe limits the size of the queue. */
 struct journal_disk {
         int pipe[2]; /* The thread reads from pipe[0]. */
         pthread_t thread;
         atomic_int error; /* Result of the most recent write: 0 or a negative errno. */
         atomic_int
-                /* Reference count. The opener and the thread each hold a reference, because a hung disk can
-                 * keep the thread alive after the close. */
+                /* Reference count. The caller of journal_disk_open() and the worker thread each hold one
+                 * reference, because a hung disk can keep the thread running after journal_disk_close(). */
                 users;
         /* The remaining fields belong to the thread. */
         char path[PATH_MAX];
@@ -74,7 +75,8 @@ static int rotate(struct journal_disk *d)
 
 static int write_line(struct journal_disk *d, const char *line, size_t n)
 {
-        /* Retry for every event, because a disk that was full or read-only may have recovered. */
+        /* If the file could not be opened earlier, try again for each event, because a disk that was full or
+         * read-only may have recovered. */
         int error = d->fd == -1 ? open_file(d) : 0;
 
         if (!error && d->size + (off_t)n > JOURNAL_SIZE_MAX)
@@ -111,8 +113,8 @@ static void let_go(struct journal_disk *d)
 static void *work(void *argument)
 {
         struct journal_disk *d = argument;
-        /* Use the lowest real-time priority if permitted, so that the last events of haven-core are written
-         * before it is killed. */
+        /* Run at the lowest real-time priority, if permitted, so that events are written promptly even on a
+         * busy machine. Otherwise the last events could be lost if haven-core is killed. */
         struct sched_param scheduling = {.sched_priority = sched_get_priority_min(SCHED_RR)};
         char text[2 * JOURNAL_LINE_MAX];
         size_t used = 0;

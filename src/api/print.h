@@ -29,6 +29,6 @@ void print_cell(const struct page *p, enum tint tint, const char *text, int widt
 void print_head(const struct page *p, const char *text);
 /* Returns the column width, increased if necessary so that `text` fits. */
 int wider(int width, const char *text);
-/* Formats "last heartbeat 40ms ago", or "no heartbeat received" if `silent_us` is negative. Returns
- * `text`. */
+/* Writes to `text` a phrase such as "last heartbeat 40ms ago". `silent_us` is the time since that heartbeat;
+ * if it is negative, the phrase is "no heartbeat received". Returns `text`. */
 const char *heard_text(int64_t silent_us, char *text, size_t size);

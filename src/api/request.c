@@ -86,8 +86,9 @@ static int find_part(const char *name)
         return -1;
 }
 
-/* Stores a name. Like the other parsers of a single member, returns NULL on success, or a description of the
- * expected value. */
+/* Validates `value` as a name, and copies it to `name`. Returns NULL on success, or a description of the
+ * expected value for the error message. Most of the take_*() functions below report errors in the same
+ * way. */
 static const char *take_name(const json_t *value, char name[NAME_SIZE])
 {
         const char *text = json_string_value(value);
@@ -256,7 +257,8 @@ enum api_error request_parse(const char *line, size_t n, struct request *ret_req
                         error, REQUEST_ERROR_SIZE,
                         "a request must be an object with a member 'command', such as {\"command\": \"status\"}");
         } else if (kind == -1) {
-                /* Older clients look for "unknown command" and " takes no member " in the message. */
+                /* Do not reword "unknown command" here or " takes no member " in take_parts(). Older clients
+                 * recognize these errors by searching for those strings. */
                 result = API_ERROR_UNKNOWN_COMMAND;
                 snprintf(
                         error, REQUEST_ERROR_SIZE,

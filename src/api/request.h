@@ -52,23 +52,29 @@ enum request_kind {
 
 struct request {
         enum request_kind kind;
-        /* "" if the request names no group. The same applies to `node`, which is optional for move. */
+        /* The group that the request names, or "" if there is none. Likewise, `node` is "" if the request
+         * names no node, which is allowed for move. */
         char group[NAME_SIZE];
         char node[NAME_SIZE];
         char resource[96];
-        /* The member "for"; 0 means until revoked. For reload, the time allowed for confirmation. */
+        /* The member "for": how long the command stays in effect; 0 means until it is undone. For reload, the
+         * time within which the new configuration must be confirmed. */
         span lasts;
         char text[64];
-        char about[160]; /* A monitored object: "web", "web:http", "web:http@10.1.0.1" or "@10.1.0.1". */
+        /* The monitored object, as in "web" (a watch), "web:http" (a service), "web:http@10.1.0.1" or
+         * "@10.1.0.1" (a host). */
+        char about[160];
         char who[32];
-        char operation[NAME_SIZE]; /* For database and admin. */
-        char server[64];           /* An address, with or without a port. */
-        bool on;                   /* For maintenance. */
-        bool follow;               /* For events: keep sending new events. */
-        bool all;                  /* For events: include the events of all nodes. */
-        bool accept_loss; /* For move: use the target node's data, and give up any writes that it lacks. */
-        int count;        /* For events: the maximum number to return. */
-        uint64_t after;   /* For events: return only those with a higher number. */
+        char operation[NAME_SIZE]; /* For database and admin: the name of the subcommand. */
+        char server[64]; /* For drain and undrain: the real server's address, with or without a port. */
+        bool on;         /* For maintenance: whether to turn it on or off. */
+        bool follow;     /* For events: keep sending new events. */
+        bool all;        /* For events: include the events of all nodes. */
+        /* For move: use the target node's copy of the data, and accept the loss of any writes that this copy
+         * lacks. */
+        bool accept_loss;
+        int count;      /* For events: the maximum number to return. */
+        uint64_t after; /* For events: return only those with a higher number. */
 };
 
 #define REQUEST_EVENTS_DEFAULT 20
@@ -76,8 +82,8 @@ struct request {
 
 /* Returns true if the request is a command that changes something, and false if it is a query. */
 bool request_is_order(const struct request *r);
-/* Returns true for a routine command, such as one that only affects where groups run and that another command
- * can undo. The dashboard may send only these commands. */
+/* Returns true if the request is a routine command, such as move or standby, whose effect another command can
+ * undo. The dashboard may send only these commands. */
 bool request_is_daily(const struct request *r);
 /* Buffer size for request_describe(). */
 #define REQUEST_TEXT 240

@@ -13,11 +13,12 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define VIEW_CODE 32 /* Size of a code: a name from cluster/code.h, or "". */
+#define VIEW_CODE 32 /* Buffer size for a machine-readable reason code: a name from cluster/code.h, or "". */
 
 struct view_link {
         char name[64]; /* For example "eth0 10.0.0.2", or only the address. */
-        /* Up, late, one-way-in (only this node receives), one-way-out (only the peer receives) or down. */
+        /* One of: up, late, one-way-in (only this node receives heartbeats), one-way-out (only the peer
+         * receives them), down. */
         char state[16];
         int64_t silent_us; /* Time since the last heartbeat; -1 if there has been none. */
 };
@@ -55,14 +56,14 @@ struct view_check {
         int64_t age_us; /* Time in this state; -1 if unknown. */
 };
 
-/* The state of an `everywhere` group on one of its nodes. */
+/* The state, on one node, of a group that runs on all of its nodes at once (`everywhere = yes`). */
 struct view_place {
         char node[NAME_SIZE];
         char state[16];           /* As in struct view_group. */
         int64_t since_us, age_us; /* As in struct view_group. */
 };
 
-/* The last failover drill of a group. */
+/* The result of the last failover drill (a test failover that an operator started) of a group. */
 struct view_drill {
         int64_t since_us; /* UTC time of the drill; 0 if there has been none. */
         int64_t age_us;
@@ -70,8 +71,8 @@ struct view_drill {
         char from[NAME_SIZE], to[NAME_SIZE];
 };
 
-/* Statistics of the moves of a group to this node since haven-core started. Index 0 counts failovers from a
- * lost node, and index 1 counts switchovers. */
+/* Statistics about the times that a group has moved to this node since haven-core started. In the arrays,
+ * index 0 is for failovers after a node failure, and index 1 is for planned switchovers. */
 struct view_takeovers {
         int64_t count[2];
         int64_t total_us[2]; /* Total outage for clients, as far as the nodes can measure it. */
@@ -81,20 +82,27 @@ struct view_takeovers {
 /* The state of one node's copy of a group's replicated data. */
 struct view_copy {
         char node[NAME_SIZE];
-        /* Leads (primary), follows (replica), starting, down, failed, none, offline or unknown. */
+        /* One of: leads (the primary), follows (a replica), starting, down, failed, none, offline,
+         * unknown. */
         char role[12];
-        bool counts; /* Synchronous: no write is acknowledged without this copy, so it may be promoted. */
-        bool asynchronous, never_promoted; /* As configured. */
-        int64_t delay_us;                  /* The configured replication delay; 0 if there is none. */
-        uint64_t position;      /* Replication position, which grows with each write; 0 if unknown. */
-        int64_t behind;         /* Lag behind the primary in the group's `copies_unit`; -1 if unknown. */
-        int64_t behind_seconds; /* Lag in seconds, which the group's owner knows; -1 if unknown. */
-        /* Maximum age of the data read from this replica; -1 if unknown or if the copy is on another node. */
+        /* The replica is synchronous: no write is acknowledged before this copy has it, so the copy can be
+         * promoted without loss. */
+        bool counts;
+        /* Whether the configuration makes this replica asynchronous, and whether it forbids promoting the
+         * replica. */
+        bool asynchronous, never_promoted;
+        int64_t delay_us;  /* The configured replication delay; 0 if there is none. */
+        uint64_t position; /* Replication position, which grows with each write; 0 if unknown. */
+        int64_t behind;    /* Lag behind the primary in the group's `copies_unit`; -1 if unknown. */
+        /* Lag in seconds, which only the node that runs the group knows; -1 if unknown. */
+        int64_t behind_seconds;
+        /* Upper bound on how stale a read from this replica can be; -1 if unknown or if the copy is on
+         * another node. */
         int64_t lag_us;
         char text[512]; /* The database's status message, available on the copy's own node; or "". */
 };
 
-/* Whether a node can run a group. */
+/* Whether a node is eligible to run a group. `code` holds the answer as a reason code. */
 struct view_eligibility {
         char node[NAME_SIZE];
         char code[VIEW_CODE];
@@ -102,7 +110,7 @@ struct view_eligibility {
 
 #define VIEW_UNVERIFIED 384
 
-/* Whether a group would continue if its active node failed now. */
+/* A prediction of whether the group would fail over successfully if its active node failed now. */
 struct view_survival {
         enum {
                 SURVIVES_UNKNOWN,
@@ -110,8 +118,9 @@ struct view_survival {
                 SURVIVES_NO
         } answer;                     /* SURVIVES_UNKNOWN also if the group is not running. */
         char node[NAME_SIZE];         /* The node that would take over, or "". */
-        char text[PROBLEM_TEXT_SIZE]; /* The reason why the answer is not yes, or "". */
-        /* Requirements of the failover that no readiness check can test, separated by "; ". May be "". */
+        char text[PROBLEM_TEXT_SIZE]; /* Why the answer is not SURVIVES_YES, or "". */
+        /* Conditions that the failover depends on but that haven cannot test in advance, separated by "; ".
+         * May be "". */
         char unverified[VIEW_UNVERIFIED];
 };
 
@@ -121,16 +130,18 @@ struct view_group {
         char code[VIEW_CODE];
         char text[352]; /* The reason why the group is not started, and the command that fixes it; or "". */
         char node[NAME_SIZE]; /* The owner, or "". */
-        char epoch[24];       /* "TERM.N" or "" */
+        char epoch[24]; /* Identifies the current assignment of the group to its owner: "TERM.N", or "". */
         /* UTC time at which the group started on its owner; 0 if it is not started or the time is unknown. */
         int64_t since_us;
         int64_t age_us;      /* Time since `since_us`, or -1. */
         char failed_on[256]; /* Names of the nodes on which the group is marked as failed, or "". */
         char running_on
                 [NODES_MAX *
-                 /* Reachable nodes on which the group has begun to start and has not finished stopping. */
+                 /* Names of the reachable nodes on which any part of the group is active, including starting
+                  * or stopping. */
                  NAME_SIZE];
-        char failure[352];    /* The cause of the failure if this node is in `failed_on`, or "". */
+        /* If this node is listed in `failed_on`, the cause of the failure here; otherwise "". */
+        char failure[352];
         char maintenance[16]; /* The object that is in maintenance: "group", "resource", "node" or "". */
         int eligibility_count;
         struct view_eligibility eligibility[NODES_MAX];
@@ -142,7 +153,8 @@ struct view_group {
         struct view_place place[NODES_MAX];
         int resource_count;
         struct view_resource
-                resource[RESOURCES_MAX]; /* The state on this node; "unknown" if the group runs elsewhere. */
+                /* The state of each resource on this node; "unknown" if the group runs elsewhere. */
+                resource[RESOURCES_MAX];
         int check_count;
         struct view_check check[CHECKS_MAX];
         char copies_unit[16]; /* "bytes" or "transactions". */
@@ -150,12 +162,13 @@ struct view_group {
         struct view_copy copy[NODES_MAX];
 };
 
-/* The state of a `watch` section, as reported by the node that runs its checks. */
+/* The state of a `watch` section of the configuration (a set of monitored services), as reported by the node
+ * that runs its health checks. */
 struct view_watch {
         char name[NAME_SIZE];
         char node[NAME_SIZE]; /* The node that runs the checks; "" if none has reported. */
         int up, down, unknown;
-        char text[200]; /* The oldest failure and the number of other failures, or "". */
+        char text[200]; /* A description of the oldest current failure and a count of the others, or "". */
 };
 
 /* A cluster-wide lock that programs can acquire (`haven lock`). */
@@ -174,16 +187,18 @@ struct view_refusal {
         char last_from[64];
 };
 
-/* The heartbeat interval and the failure timeout (`dead`) in effect. If they are tuned automatically, the
- * structure also explains why the timeout is not shorter. */
+/* The heartbeat interval and the failure timeout (`dead`) in effect. If they are tuned automatically, haven
+ * keeps the timeout long enough to tolerate recently observed delays, and the structure also describes the
+ * delay that prevents a shorter timeout. */
 struct view_speed {
         int64_t heartbeat_us, dead_us;
-        int64_t held_us;    /* Longest event loop iteration since haven-core started. */
-        bool chosen;        /* The timing is auto-tuned. The remaining fields are valid only in that case. */
-        int64_t least_us;   /* Lower bound of the timeout. */
-        int64_t could_us;   /* The value to which the timeout will fall if delays do not get worse. */
-        int64_t without_us; /* The value to which the timeout would fall without the delay in `cause`. */
-        char cause[200];    /* Description of the longest recent delay; "" if there was none. */
+        int64_t held_us;  /* Longest event loop iteration since haven-core started. */
+        bool chosen;      /* The timing is auto-tuned. The remaining fields are valid only in that case. */
+        int64_t least_us; /* Lower bound of the timeout. */
+        int64_t could_us; /* The value to which the timeout will fall if delays do not get worse. */
+        /* The value to which the timeout would fall if the delay described in `cause` had not occurred. */
+        int64_t without_us;
+        char cause[200]; /* Description of the longest recent delay; "" if there was none. */
         int64_t late_us;
         int64_t wall_us; /* Time of that delay (CLOCK_REALTIME). */
 };
@@ -214,16 +229,19 @@ struct view {
         char arbiter_code[VIEW_CODE];
         char arbiter[16];       /* Type of the arbiter, such as none or ping. */
         char strength[8];       /* weak or strong. */
-        char arbiter_text[256]; /* The arbiter's last response. */
+        char arbiter_text[256]; /* A description of the arbiter's last response. */
         int64_t arbiter_age_us; /* Time since that response; -1 if there has been none. */
         int votes, votes_needed;
         char survives[320]; /* For example "can tolerate 1 more node failure". */
-        /* A group that would stop although a majority remains, as in "if alpha fails, web stops"; or "". */
+        /* Names a group that one node failure would stop even though the cluster keeps its quorum, as in "if
+         * alpha fails, web stops"; "" if there is none. */
         char stops[160];
-        char promise[160];   /* A statement of whether split brain is possible. */
+        /* A sentence for the operator that says whether split brain is possible with this quorum setup. */
+        char promise[160];
         char gate[16];       /* This node's eBPF lease filter: in-force, incomplete, impossible or off. */
         char gate_text[200]; /* The interfaces that the filter covers, or why it is not active. */
-        char timing[200];    /* The timing in effect, and the configured timing if that differs. */
+        /* A description of the heartbeat timing in effect, and of the configured timing if that differs. */
+        char timing[200];
         bool timing_pending; /* The configured timing is not in effect yet. */
         struct view_speed speed;
         bool maintenance;
@@ -244,11 +262,14 @@ struct view {
         struct view_refusal refusal[VIEW_REFUSALS_MAX];
         int unavailable_count;
         struct view_unavailable unavailable[VIEW_UNAVAILABLE_MAX];
-        /* Ok, warning, critical or unknown; "" from a release that has no list of problems. */
+        /* One of: ok, warning, critical, unknown. "" if havend is of a release that does not report
+         * problems. */
         char health[12];
         int problem_count, problems_omitted;
         struct problem
-                /* Confirmed problems first, sorted by severity. Must be the last member. */
+                /* The confirmed problems come first, sorted by severity, and then the unconfirmed ones. This
+                 * array must be the last member, because clear_view() in api.c skips everything from here
+                 * on. */
                 problem[VIEW_PROBLEMS_MAX];
 };
 
@@ -264,6 +285,7 @@ struct view_event {
         char kind[24];
         char code[VIEW_CODE];    /* "" in events that earlier releases recorded. */
         char subject[NAME_SIZE]; /* Name of a node or group, or "". */
-        char epoch[24];          /* "TERM.N" for group-started, otherwise "". */
-        char text[448];          /* Description of the event and its cause. */
+        /* For group-started, the group's epoch (assignment number) as "TERM.N"; otherwise "". */
+        char epoch[24];
+        char text[448]; /* Description of the event and its cause. */
 };

@@ -63,7 +63,8 @@ static bool is_confirmed_in(const struct view *v, const struct problem *p)
         return false;
 }
 
-/* Prints the confirmed problems of `v` that `other` lacks. */
+/* Prints the problems that are confirmed in `v` but not in `other`. They are printed as new problems if
+ * `are_new` is set, and otherwise as gone. Returns the number of lines. */
 static int print_problem_changes(const struct view *v, const struct view *other, bool are_new, FILE *to)
 {
         char place[PROBLEM_PLACE_SIZE], line[PROBLEM_CODE_SIZE + PROBLEM_PLACE_SIZE + PROBLEM_TEXT_SIZE + 16];

@@ -13,7 +13,8 @@
 json_t *text_to_json(const char *text)
 {
         json_t *json =
-                /* Valid text keeps its newlines, which reload reports and explanations need. */
+                /* Try the text unchanged first. text_clean() would also replace newlines, which reload
+                 * reports and explanations contain. */
                 json_string(text);
 
         if (json)
@@ -26,7 +27,7 @@ json_t *text_to_json(const char *text)
         return json;
 }
 
-/* Takes over the reference to `value`. */
+/* Sets a member of `object`, and takes over the reference to `value`. */
 static void set(json_t *object, const char *key, json_t *value)
 {
         int r = json_object_set_new(object, key, value);
@@ -542,7 +543,8 @@ int view_from_json(const json_t *json, struct view *v)
         GET_STRING(quorum, "stops", v->stops);
         GET_STRING(json, "promise", v->promise);
         GET_STRING(json, "timing", v->timing);
-        /* Releases without this member mark a pending change only by a second clause in the text. */
+        /* Older releases do not send "timing_pending". They indicate a pending change by appending a second
+         * clause, after a semicolon, to the text in "timing". */
         v->timing_pending = json_object_get(json, "timing_pending") ? get_bool(json, "timing_pending")
                                                                     : strchr(v->timing, ';') != NULL;
         read_speed(json_object_get(json, "speed"), &v->speed);

@@ -161,7 +161,8 @@ static void print_cluster(const struct page *p, const struct view *v)
                 print_label(p, "tolerance");
                 print_tinted(p, v->votes > v->votes_needed && !v->stops[0] ? TINT_NONE : TINT_WARN,
                              v->survives);
-                /* True only if `stops` is not empty and not already in the message. */
+                /* Append `stops` unless the message already contains it. An empty `stops` is skipped too,
+                 * because strstr() always finds the empty string. */
                 if (!strstr(v->survives, v->stops)) {
                         print_tinted(p, TINT_WARN, "; but ");
                         print_tinted(p, TINT_WARN, v->stops);
@@ -169,7 +170,8 @@ static void print_cluster(const struct page *p, const struct view *v)
                 fputc('\n', p->to);
         }
 
-        /* Always warn about a weak arbiter, even if havend sent no message about it. */
+        /* A weak arbiter does not prevent split brain. Always warn about that, with a default text if havend
+         * sent none. */
         if (v->promise[0] || weak)
                 print_row(p, weak ? "warning" : "guarantee", weak ? TINT_WARN : TINT_NONE,
                           v->promise[0] ? v->promise : VIEW_SPLIT_WARNING);
@@ -279,7 +281,8 @@ static bool resources_known(const struct view_group *g)
 
 static void print_resources(const struct page *p, const struct view_group *g, int indent)
 {
-        /* All resources are in the group's state and have no message, so one line is enough. */
+        /* If every resource has the same state as the group and has no message, list only their names on one
+         * line. */
         bool quiet = true;
         int width = 0;
 
@@ -425,8 +428,9 @@ static void print_survival(const struct page *p, const struct view_survival *s, 
         fputc('\n', p->to);
 }
 
-/* Returns true if the owner should be shown. In some states the assignment says nothing about where the group
- * actually runs. */
+/* Returns true if the status should say that the group is "on" its assigned node. This is omitted when there
+ * is no quorum, the node is unreachable or recovery is suspended, because the group might not actually be
+ * running there. */
 static bool shows_owner(const struct view_group *g)
 {
         return g->node[0] && strcmp(g->code, "no-quorum") != 0 && strcmp(g->code, "owner-unreachable") != 0 &&

@@ -29,10 +29,10 @@ void put_bytes(struct writer *w, const void *bytes, size_t n);
 /* Writes a length byte followed by the string, which must have at most 255 bytes. */
 void put_text(struct writer *w, const char *text);
 
-/* A part consists of a 16-bit length followed by the content. A field consists of an 8-bit tag followed by a
- * part. All of haven's binary formats are built from parts and fields, so that a reader can skip data that a
- * later release has added. Pass the result of part_begin() or field_begin() to part_end() after writing the
- * content. */
+/* These functions write the two building blocks of haven's binary formats. A "part" is a 16-bit length
+ * followed by the content. A "field" is an 8-bit tag followed by a part. The length lets a reader skip data
+ * that a later release has added. To write either, call part_begin() or field_begin(), write the content, and
+ * pass the returned pointer to part_end(), which fills in the length. */
 uint8_t *part_begin(struct writer *w);
 void part_end(struct writer *w, uint8_t *content);
 uint8_t *field_begin(struct writer *w, uint8_t tag);

@@ -14,8 +14,10 @@ static const struct mount_entry *parent_of(const struct mount_table *t, const st
         return NULL;
 }
 
-/* Returns a child mount of `parent`, other than `except`, that path resolution enters on its way to `path`,
- * or NULL. Resolution starts at the root of the process and never enters a mount on top of that root. */
+/* Returns a mount that is mounted directly on the mount with the ID `parent`, and that the kernel enters when
+ * it resolves `path`. Returns NULL if there is none. If `except` is not NULL, that mount is ignored, and so
+ * are mounts whose mount point is exactly `path`. Mounts on "/" are always ignored, because path resolution
+ * starts at the root of the process and never enters a mount on top of that root. */
 static const struct mount_entry *on_the_way(const struct mount_table *t, int parent, const char *path,
                                             const struct mount_entry *except)
 {
@@ -28,8 +30,9 @@ static const struct mount_entry *on_the_way(const struct mount_table *t, int par
         return NULL;
 }
 
-/* The order of the table does not show which mount hides which: a mount can be moved, and the root is often
- * listed after /proc. */
+/* Looks for a mount on top of `e`, and then for a mount that hides `e` or one of its ancestors from higher up
+ * in the path. The search follows the parent IDs, because the order of the table does not show which mount
+ * hides which: a mount can be moved, and the root is often listed after /proc. */
 const struct mount_entry *cover_of(const struct mount_table *t, const struct mount_entry *e)
 {
         const struct mount_entry *cover = on_the_way(t, e->id, e->point, NULL);

@@ -6,7 +6,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-/* A set of protocols in both of libcurl's notations: `CURL_PROTOCOLS("http,https", CURLPROTO_HTTP | ...)`. */
+/* Specifies a set of protocols both as a string of names and as a bit mask, and expands to the form that this
+ * version of libcurl expects. Example: `CURL_PROTOCOLS("http,https", CURLPROTO_HTTP | CURLPROTO_HTTPS)`. */
 #if CURL_AT_LEAST_VERSION(7, 85, 0)
 #define CURL_PROTOCOLS(names, bits) (names)
 #define CURL_OPTION_PROTOCOLS       CURLOPT_PROTOCOLS_STR

@@ -97,7 +97,8 @@ static int open_spare(const char *spare, size_t room, mode_t mode)
         if (fstat(fd, &st) == 0 && (size_t)st.st_blocks * 512 < room) {
                 if (st.st_size == 0)
                         write_where_it_is(fd);
-                /* If space is missing, the write reports the error. */
+                /* A failure is ignored here. If the disk is too full for the new content, the later write()
+                 * reports the error. */
                 (void)fallocate(fd, FALLOC_FL_KEEP_SIZE, 0, (off_t)room);
         }
         return fd;

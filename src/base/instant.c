@@ -71,7 +71,8 @@ int span_parse(const char *text, span *ret_span)
                 double us = number * (double)units[i].us;
                 if (us > 1e15)
                         return -EINVAL; /* More than thirty years must be a typo. */
-                /* The value is not negative, because the string began with a digit. */
+                /* Adding 0.5 rounds correctly, because the string began with a digit and the value is
+                 * therefore not negative. */
                 *ret_span = (span){(int64_t)(us + 0.5)};
                 return 0;
         }

@@ -17,7 +17,7 @@
 #define LINE_MAX_BYTES 1024
 #define KEPT_BYTES     32768
 
-/* The log destination and buffer of this process. */
+/* The state of logging in this process: where messages go, and the messages that could not be written yet. */
 static struct {
         const char *name;
         bool to_stderr;
@@ -83,8 +83,9 @@ static bool takes_more(int fd)
         return poll(&to, 1, 0) != 0;
 }
 
-/* Returns true if a message can be written without blocking. The log daemon can hang when its disk hangs.
- * syslog() does not expose its socket, so this function tests /dev/log with a separate one. */
+/* Returns true if a log message can be written without blocking. A write can block because the log daemon
+ * stops reading, for example when its disk hangs. syslog() does not expose its socket, so this function
+ * connects a separate socket to /dev/log and polls that one. */
 static bool is_room(void)
 {
         const struct sockaddr_un to = {.sun_family = AF_UNIX, .sun_path = "/dev/log"};
@@ -156,9 +157,10 @@ void log_line_va(enum log_level level, const char *format, va_list args)
         make_line(level, line, format, args);
         if (!sink.opened) {
                 write_line(level, line);
-        } else if (
-                atomic_flag_test_and_set(
-                        &sink.busy)) { /* Another thread is using the buffer, so write the message directly or drop it. */
+        } else if (atomic_flag_test_and_set(
+                           /* Another thread is using the buffer. Write the message directly if that does not
+                         * block, and otherwise drop the message. */
+                           &sink.busy)) {
                 if (is_room())
                         write_line(level, line);
         } else {

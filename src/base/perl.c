@@ -8,12 +8,13 @@
 #include <stdio.h>
 #include <string.h>
 
-/* This limit is enough to search a page of one megabyte, but stops excessive backtracking after some tens of
- * milliseconds. */
+/* The maximum number of matching steps (PCRE2's match limit). The limit is enough to search a web page of one
+ * megabyte, but stops excessive backtracking after some tens of milliseconds. */
 #define STEPS_MAX  2000000
-#define MEMORY_MAX 65536 /* In KiB. */
+#define MEMORY_MAX 65536 /* The maximum heap memory for one match, in KiB. */
 
-/* A `struct perl *` is only a cast of PCRE2's pointer to the compiled pattern. */
+/* Returns the compiled PCRE2 pattern of `p`. `struct perl` is never defined: a `struct perl *` is PCRE2's own
+ * pointer, cast to an opaque type. */
 static pcre2_code *code_of(const struct perl *p)
 {
         return (pcre2_code *)(void *)p;

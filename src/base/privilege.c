@@ -98,7 +98,9 @@ bool privilege_user_switch_denied(char text[static PRIVILEGE_TEXT])
                 format_missing(uid ? CAP_SETGID : CAP_SETUID, text);
                 return true;
         }
-        /* A namespace that was created without subordinate IDs maps one user and denies setgroups(2). */
+        /* A user namespace that was created without subordinate IDs (/etc/subuid) contains only one user, so
+         * there is no other user to switch to. Such a namespace can be recognized because it denies
+         * setgroups(2). */
         if (file_read("/proc/self/setgroups", setgroups, sizeof(setgroups) - 1) < 0 ||
             strcmp(setgroups, "deny\n") != 0)
                 return false;

@@ -55,9 +55,10 @@ static void note(struct protections *p, enum protection which, const char *cause
                     catalog[which].title, catalog[which].consequence, cause);
 }
 
-/* Returns true if this process can lock memory beyond RLIMIT_MEMLOCK. The kernel honors CAP_IPC_LOCK only in
- * the initial user namespace, and a security module can deny it, so the effective set proves nothing. With a
- * limit of zero, mlock(2) succeeds only if the capability takes effect. The system calls are made directly
+/* Returns true if this process can lock memory beyond RLIMIT_MEMLOCK, which requires CAP_IPC_LOCK. Having the
+ * capability in the effective set is not enough: the kernel honors it only in the initial user namespace, and
+ * a security module can deny it. The function therefore sets the limit to zero for a moment and tries
+ * mlock(2), which then succeeds only if the capability takes effect. The system calls are made directly
  * because sanitizers replace mlock(3) with a stub that always succeeds. */
 static bool limit_is_waived(const struct rlimit *limit)
 {
@@ -73,7 +74,8 @@ static bool limit_is_waived(const struct rlimit *limit)
         return waived;
 }
 
-/* Locks the file-backed part of one loaded object. A segment that exceeds the limit is skipped. */
+/* Locks the file-backed segments of the executable or of one shared library in memory. This is a callback for
+ * dl_iterate_phdr(). A segment that would exceed RLIMIT_MEMLOCK stays unlocked. */
 static int lock_object(struct dl_phdr_info *object, size_t size, void *user)
 {
         for (size_t i = 0; i < object->dlpi_phnum; i++) {
@@ -114,8 +116,9 @@ int protection_lock_memory(struct protections *p)
                 note_memory_limit(p, limit.rlim_cur);
                 return 0;
         }
-        /* Read all code now, because the disk may hang when a rarely used path first runs. Later mappings are
-         * locked as they are touched. */
+        /* The first call reads all program code into memory immediately, because the disk might be hung by
+         * the time that rarely used code first runs. The second call also covers future mappings, whose pages
+         * are locked when they are first accessed. */
         (void)mlockall(MCL_CURRENT);
         if (mlockall(MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT) == 0)
                 return 0;
@@ -186,7 +189,9 @@ void protection_check_capabilities(struct protections *p)
 
         check_capability(p, PROTECTION_NETWORK_ADMIN, CAP_NET_ADMIN);
         check_capability(p, PROTECTION_PID_NAMESPACE, CAP_SYS_ADMIN);
-        if (geteuid() != 0) /* If havend is not root, its helpers do not switch users. */
+        /* The remaining capabilities matter only if helpers switch to another user, which they do only if
+         * havend runs as root. */
+        if (geteuid() != 0)
                 return;
         check_capability(p, PROTECTION_BOUNDING_SET, CAP_SETPCAP);
         check_capability(p, PROTECTION_SIGNALS, CAP_KILL);
@@ -198,8 +203,9 @@ void protection_check_supervisor(struct protections *p, pid_t supervisor)
 {
         char path[48], adjustment[16] = "";
 
-        /* The supervisor uses a higher priority than haven-core, so RLIMIT_RTPRIO might permit real-time
-         * scheduling only for haven-core. */
+        /* Check the supervisor separately, even if haven-core has real-time priority. The supervisor asks for
+         * a higher priority than haven-core, so RLIMIT_RTPRIO might have allowed haven-core's request but not
+         * the supervisor's. */
         if (!p->unavailable[PROTECTION_REALTIME][0] &&
             (sched_getscheduler(supervisor) & ~SCHED_RESET_ON_FORK) != SCHED_RR)
                 note_realtime(p, -EPERM);

@@ -13,7 +13,8 @@ enum protection {
         PROTECTION_CGROUP,
         PROTECTION_PID_NAMESPACE,
         PROTECTION_BOUNDING_SET,
-        /* The remaining entries are required by some configurations. */
+        /* The remaining entries are privileges without which some configurations cannot run, such as those
+         * with virtual IPs. */
         PROTECTION_NETWORK_ADMIN,
         PROTECTION_USER_SWITCH,
         PROTECTION_SIGNALS,
@@ -31,9 +32,11 @@ struct protections {
 /* Returns the stable identifier that the status JSON uses for the protection. */
 const char *protection_name(enum protection which);
 
-/* Locks all present and future memory if RLIMIT_MEMLOCK does not restrict this process. Otherwise locks only
- * program code, as far as the limit allows, so that the limit never makes an allocation fail. Call it before
- * starting threads. Returns a negative errno only for a failure that the limit does not explain. */
+/* Locks this process's memory so that it cannot be paged out. If RLIMIT_MEMLOCK does not restrict the
+ * process, all present and future memory is locked. Otherwise only program code is locked, as far as the
+ * limit allows, so that the limit never makes an allocation fail. Missing or partial locking is recorded in
+ * `p`. Call this function before starting threads. Returns 0, also if locking is partial because of the
+ * limit, or a negative errno for any other failure. */
 int protection_lock_memory(struct protections *p);
 
 /* Switches to SCHED_RR, which child processes do not inherit. Returns 0 or a negative errno. */

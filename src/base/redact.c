@@ -1,3 +1,7 @@
+/* Keeps the list of secrets that this process knows, and replaces them in text before the text is logged or
+ * shown. */
+
+/* The process-wide table of secrets, and their replacement in text. */
 #include "base/redact.h"
 
 #include <pthread.h>
@@ -10,7 +14,8 @@ struct secret {
         char text[];
 };
 
-/* One list for each first byte. Longer secrets come first, because one secret can be the beginning of another. */
+/* The secrets, in one list for each first byte. Longer secrets come first, because one secret can be a prefix
+ * of another. */
 static struct secret *secrets[256];
 static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
 
@@ -39,7 +44,7 @@ void redact_add(const char *secret, size_t length)
         pthread_mutex_unlock(&lock);
 }
 
-/* The length of the secret at the start of `text`, or 0. */
+/* Returns the length of the secret at the start of `text`, or 0 if there is none. */
 static size_t match(const char *text, size_t left)
 {
         for (const struct secret *s = secrets[(unsigned char)text[0]]; s && left >= REDACT_MIN; s = s->next) {

@@ -1,16 +1,21 @@
-/* redact.h - removes known secrets from the output of other programs and the replies of servers.
+/* Removes known secrets from the output of other programs and the replies of servers.
  *
- * The secrets belong to the whole process, like the log. They are never removed, because a program that was started before a
- * reload can still print an old one. config/secret.h decides what is a secret. Both functions are thread-safe. */
+ * The table of secrets belongs to the whole process, like the log. A secret is never removed from the table,
+ * because a program that was started before a reload can still print an old one. config/secret.h decides
+ * which values are secrets. Both functions are thread-safe. */
 #pragma once
 
 #include <stddef.h>
 
 #define SECRET_SIGN "***"
 
-/* Shorter secrets are ignored, because they occur in ordinary text. */
+/* The minimum length of a secret, in bytes. Shorter secrets are not redacted, because they could also occur
+ * in ordinary text. */
 #define REDACT_MIN 6
 
+/* Adds a copy of `secret` to the table. */
+/* Adds a copy of the secret, which has `length` bytes, to the list of strings that redact() replaces. */
 void redact_add(const char *secret, size_t length);
-/* Replaces each secret with SECRET_SIGN in place, also one that is cut off by the end of the text. Returns `text`. */
+/* Replaces each secret in `text` with SECRET_SIGN, in place. A secret that is cut off by the end of the text
+ * is replaced too, if at least REDACT_MIN bytes of it remain. Returns `text`. */
 char *redact(char *text);

@@ -9,8 +9,9 @@
 struct route {
         struct ip to; /* The destination network; all zero for "default". */
         uint8_t bits;
-        struct ip via;   /* The gateway; the family is 0 for a directly connected network. */
-        uint32_t metric; /* The route with the lowest metric is preferred; 0 comes first. */
+        struct ip via; /* The gateway; the family is 0 for a directly connected network. */
+        /* The route's priority. The route with the lowest metric is preferred, and 0 is the lowest. */
+        uint32_t metric;
 };
 
 #define ROUTE_TEXT (2 * IP_TEXT + 32)

@@ -2,9 +2,10 @@
  * and delay heartbeats.
  *
  * Each worker is a dedicated thread that receives requests and reports completion through eventfds. libuv's
- * thread pool is unsuitable, because the event loop spins on a wakeup flag while a pool thread is setting it.
- * haven-core's loop has real-time priority. If the loop preempted that pool thread on the same CPU, it would
- * spin for a second, until the kernel throttles it.
+ * thread pool is not used because it can cause a priority inversion. While a pool thread is waking up the
+ * event loop, the loop busy-waits for that thread to finish setting a flag. haven-core's loop has real-time
+ * priority, so it could preempt the pool thread on the same CPU. The loop would then busy-wait for a second,
+ * until the kernel throttles it.
  *
  * The data that the work function uses belongs to the worker thread while beside_busy() is true, and to the
  * event loop otherwise. Call all functions of this module from the event loop. */

@@ -20,8 +20,10 @@
 #define CHILD_STACK ((size_t)32 * 1024)  /* The child's stack, which is part of STACK. */
 
 struct birth {
-        atomic_int users; /* The reference count: the event loop, and the thread until execve(). */
-        atomic_int pid;   /* The child's PID, or a negative errno. */
+        /* The reference count. The event loop holds one reference, and the spawning thread holds another
+         * until the child has called execve(). */
+        atomic_int users;
+        atomic_int pid; /* The child's PID, or a negative errno. */
         atomic_int error;
         int event;
         int fd[ORDINARY_DESCRIPTORS];

@@ -205,7 +205,9 @@ void child_signal(struct child *child, int signal)
                 child->signal = signal;
                 return;
         }
-        /* The child has not been reaped yet, so its PID cannot have been reused. */
+        /* Signal the child's process group, or only the child if that group does not exist yet. The signal
+         * cannot reach an unrelated process, because the child has not been reaped and its PID therefore
+         * cannot have been reused. */
         if (kill(-child->pid, signal) == -1)
                 (void)kill(child->pid, signal);
 }

@@ -11,8 +11,9 @@
 
 struct child;
 
-/* Called when the child has exited. `status` is a wait status as from waitpid(2), extended with the error
- * that child_status_error() returns. The `struct child` is freed automatically after the call. */
+/* Called when the child has exited. `status` is a wait status as from waitpid(2). If the program could not be
+ * started, the upper bits of `status` also hold the errno, which child_status_error() extracts. The `struct
+ * child` is freed automatically after the call. */
 typedef void child_exit_fn(void *user, int status);
 
 struct child_setup {

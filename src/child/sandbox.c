@@ -14,10 +14,11 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-#define NO_CAPABILITY   64    /* Higher than any capability number of the kernel. */
-#define DESCRIPTORS_MAX 65536 /* Each concurrent health check needs a socket. */
+#define NO_CAPABILITY 64 /* Higher than any capability number of the kernel. */
+/* The limit on open descriptors. It is high because each concurrent health check needs a socket. */
+#define DESCRIPTORS_MAX 65536
 
-/* The user `haven` takes precedence over `nobody`. */
+/* Looks for the users `haven` and `nobody` in /etc/passwd, and prefers `haven` if both exist. */
 int sandbox_user(uid_t *ret_uid, gid_t *ret_gid)
 {
         FILE *passwd = fopen("/etc/passwd", "re");
@@ -41,8 +42,9 @@ int sandbox_user(uid_t *ret_uid, gid_t *ret_gid)
         return r;
 }
 
-/* Empties the capability bounding set except for `left`, and switches to the unprivileged user. Programs can
- * still gain `left` from their file capabilities. Pass NO_CAPABILITY to keep none. */
+/* Removes all capabilities except `left` from the bounding set, and switches to the unprivileged user. A
+ * program that this process executes later can still gain the capability `left` from its file capabilities.
+ * Pass NO_CAPABILITY to remove all capabilities. Returns 0 or a negative errno. */
 static int drop_root(unsigned long left)
 {
         uid_t uid = 0;

@@ -14,8 +14,8 @@ int sandbox_enter(void);
  * executes can still gain CAP_NET_RAW from their file capabilities, but no other capability. */
 int sandbox_enter_for_commands(void);
 
-/* Sets only the resource limits of the two functions above: disables core dumps and raises the descriptor
- * limit. */
+/* Disables core dumps and raises the limit on open descriptors, without dropping any privileges.
+ * sandbox_enter() and sandbox_enter_for_commands() also do this. */
 void sandbox_set_limits(void);
 
 /* Finds the user and group to which sandbox_enter() will switch, so that root can give that user the files

@@ -15,7 +15,8 @@
 #include <unistd.h>
 
 #define DESCRIPTION (1 << 20)
-#define LIMIT       span_s(60) /* timeout for haven-agent, which applies a shorter one to the agent */
+/* timeout for the helper haven-agent, which runs the OCF agent with a shorter timeout of its own */
+#define LIMIT span_s(60)
 
 static int by_name(const void *a, const void *b)
 {

@@ -22,7 +22,8 @@ const char *agents_meant(char *const *list, const char *agent);
 json_t *agents_describe(const char *agent, char why[static AGENTS_WHY]);
 /* Returns the timeout that the metadata recommends for the action, or `otherwise` if there is none. */
 span agents_time(const json_t *meta, const char *action, span otherwise);
-/* Runs an action and explains its result in `text`. Returns the exit status, or -1 if the agent did not exit in time. */
+/* Runs an action of an agent, and writes a human-readable description of the result to `text`. Returns the
+ * agent's exit status, or -1 if the agent could not be run, timed out or was killed by a signal. */
 int agents_call(const struct agent_call *c, char text[static AGENT_TEXT]);
 
 /* Runs the action validate-all for each `ocf` resource that node `self` may run. If `self` is -1, the host

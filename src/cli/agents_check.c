@@ -79,8 +79,8 @@ static bool is_number(const char *text)
         return *text && strspn(text, "0123456789") == strlen(text);
 }
 
-/* Returns true for the boolean values that the agents' shell library understands. That library treats any
- * other value, including a typo, as "no". */
+/* Returns true if `text` is a boolean value that the shell library of the OCF agents understands. The check
+ * matters because that library silently treats any other value, including a typo, as "no". */
 static bool is_boolean(const char *text)
 {
         static const char *const known[] = {"yes", "true",  "1", "on",  "ja",   "y",
@@ -102,8 +102,8 @@ static bool is_choice(const json_t *parameter, const char *text)
         return json_array_size(json_object_get(parameter, "choices")) == 0;
 }
 
-/* Returns true if the parameter's description contains `value` in quotes. Some agents declare a parameter as
- * boolean, and name further values only in its description. */
+/* Returns true if the parameter's description mentions `value` in quotes. Such a value is accepted, because
+ * some agents declare a parameter as boolean although its description lists further values. */
 static bool is_documented(const json_t *parameter, const char *value)
 {
         const char *description = cli_text(parameter, "text");
@@ -139,8 +139,8 @@ static void check_parameter(struct subject *s, const char *setting, struct confi
                 complain_unknown(s, where, name);
                 return;
         }
-        /* Some agents declare a numeric type but have a default that is not a number. The declared type is
-         * ignored in that case. */
+        /* Do not enforce the declared type if the agent's own default violates it. For example, some agents
+         * declare a parameter as an integer but have a default that is not a number. */
         const char *own = cli_text(p, "default"), *right = wrong_with(p, value);
         if (!right || !value[0] || (own[0] && wrong_with(p, own)) || is_documented(p, value))
                 return;
@@ -212,8 +212,9 @@ static void note_same(const struct subject *s, const struct config_resource *oth
         }
 }
 
-/* Warns about parameters that must be unique but are equal in two resources that can run on the same node.
- * Otherwise the conflict might only show during a failover. */
+/* Warns if a parameter that the agent declares as unique has the same value in two resources that can run on
+ * the same node. Without this warning, the conflict might go unnoticed until a failover brings the two
+ * together. */
 static void note_twins(const struct subject *s)
 {
         for (size_t g = 0; s->group && g < s->config->group_count; g++) {

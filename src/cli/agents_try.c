@@ -1,6 +1,6 @@
 /* `haven agents --try`: tests an OCF agent on this machine before a cluster relies on it. The resource is
- * started twice and stopped twice, and monitored in between. An agent whose stop action fails would block its
- * group at the first failure. */
+ * started twice and stopped twice, and monitored in between. The stop action matters most: if it fails in a
+ * cluster, the group is blocked instead of failing over. */
 #include "cli/agents.h"
 #include "cli/connection.h"
 
@@ -121,8 +121,8 @@ static char *group_that_runs(const struct arguments *a, const char *name)
         return found;
 }
 
-/* Asks for confirmation if the resource manages data, because this machine cannot tell whether another
- * machine is using the same disk. */
+/* Returns true if the test may proceed. If the resource manages data, asks the user for confirmation first,
+ * because this machine cannot tell whether another machine is using the same disk. */
 static bool agreed(const struct arguments *a, const struct config_resource *r)
 {
         char answer[16];

@@ -8,9 +8,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#define ACTION     "validate-all"
-#define TIMEOUT    span_s(60) /* used if the agent recommends no timeout */
-#define CHECK_HOST 10         /* the OCF check level that includes the state of the machine */
+#define ACTION  "validate-all"
+#define TIMEOUT span_s(60) /* used if the agent recommends no timeout */
+/* the value of OCF_CHECK_LEVEL at which an agent also checks the host, not only the parameters */
+#define CHECK_HOST 10
 
 static void report(const struct config *c, const struct config_resource *r, const char *verdict,
                    const char *detail)

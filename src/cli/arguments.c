@@ -112,7 +112,9 @@ static enum cli_status take_option(const struct command *c, int argc, char **arg
         do {
                 size_t n = is_long ? strcspn(p, "=") : 1;
                 int i = is_long ? find_long(c, p, n) : find_short(c, *p);
-                /* After the name of a COMMAND, --json is more likely meant for that COMMAND. */
+                /* For commands such as `haven run` that take a COMMAND to execute: an unknown option or
+                 * --json after the name of that COMMAND was probably meant for it, so tell the user about
+                 * '--'. */
                 if ((i == -1 || i == OPTION_JSON) && a->count > 1 && strstr(c->arguments, "COMMAND..."))
                         return command_usage_error(
                                 c,
@@ -150,8 +152,8 @@ static enum cli_status say_missing(const struct command *c, int given)
         return command_usage_error(c, "%.*s is missing", (int)strcspn(word, " "), word);
 }
 
-/* Reports a surplus argument. After `haven status` it is probably a group name, so the message suggests the
- * command for a single group. */
+/* Reports an unexpected extra argument. For `haven status`, that argument is probably a group name, so the
+ * message suggests `haven explain` instead. */
 static enum cli_status say_too_many(const struct command *c, const char *word)
 {
         if (strcmp(c->name, "status") == 0)

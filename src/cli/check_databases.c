@@ -15,8 +15,8 @@
 
 #define ENABLED "/etc/systemd/system/*.wants/"
 
-/* Warns about enabled systemd units of the database server. Distribution packages enable these units on
- * installation. */
+/* Warns if a systemd unit of the database server is enabled, because only haven may start the server.
+ * Distribution packages enable these units on installation. */
 static void look_at_units(const struct config_resource *r)
 {
         bool postgresql = r->kind == RESOURCE_POSTGRESQL;

@@ -7,8 +7,9 @@
 #include <errno.h>
 #include <string.h>
 
-/* A connection that is in use is synchronized to the other nodes every ten seconds. */
-#define TOLD_AGAIN span_s(15) /* that interval plus a margin */
+/* IPVS sends the state of an active connection to the other nodes every ten seconds. After that interval plus
+ * a margin, a node that has just returned knows all active connections. */
+#define TOLD_AGAIN span_s(15)
 
 static bool files_are_right(const struct config_director *d)
 {

@@ -1,6 +1,6 @@
-/* The part of `haven check` that verifies the files and devices that a configuration refers to on this
- * machine. These include the cluster key, without which havend does not start, network interfaces, and secret
- * files, whose absence would otherwise only show when they are needed. */
+/* The part of `haven check` that verifies that the files and devices named in the configuration exist on this
+ * machine. Examples are the cluster key, network interfaces and secret files. havend does not start without
+ * the key, but a missing secret file would otherwise go unnoticed until it is needed. */
 #include "cli/client.h"
 #include "cli/offline.h"
 
@@ -15,8 +15,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* Returns true if this user may not read the file. Such a file cannot be checked, and is not reported as an
- * error. */
+/* Returns true if the current user lacks permission to read the file. Callers skip such a file without
+ * reporting an error. */
 static bool is_hidden(const char *path)
 {
         return access(path, R_OK) == -1 && errno == EACCES;
@@ -90,8 +90,8 @@ static bool secret_is_good(const char *what, const char *name, const char *path,
         return !strict;
 }
 
-/* Warns about heartbeat addresses of this node that are not configured. An address may still be added later,
- * but until then no other node receives heartbeats from it. */
+/* Warns if a heartbeat address of this node is not assigned to any interface. This is not an error, because
+ * the address may be added later. Until then, the other nodes receive no heartbeats from that address. */
 static void look_at_own_addresses(const struct config *c, int self)
 {
         char text[IP_TEXT];

@@ -15,8 +15,8 @@
 
 #define LIMIT span_s(60)
 
-/* Builds the settings for haven-data. The state file and the secret are placeholders: a check needs neither,
- * but valid settings must have both. */
+/* Builds the settings that are passed to haven-data. The state file and the secret are set to dummy values.
+ * haven-data does not use them for a check, but rejects settings that lack them. */
 static void make_settings(struct data_settings *s, const struct config *c, const struct config_group *g,
                           int self)
 {

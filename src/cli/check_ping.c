@@ -57,8 +57,9 @@ static void send_requests(const struct survey *s)
         }
 }
 
-/* Reads one reply, and marks its sender as answering. The socket passes only echo replies. An IP header can
- * precede the message, so the cookie is located from the end. */
+/* Reads one reply from `fd`, and marks the target that sent it as having answered. The socket delivers only
+ * echo replies. The cookie identifies replies to this process. It is read from the end of the packet, because
+ * the packet may or may not begin with an IP header. */
 static void receive_reply(struct survey *s, int fd)
 {
         uint8_t bytes[128];

@@ -48,7 +48,8 @@ static bool find_server(struct server *s)
 }
 
 /* Runs a query with psql as the server's user, and leaves the result in `s->output`. The database name is
- * passed in the environment, where psql does not parse it. */
+ * passed in PGDATABASE, because psql could misinterpret it on the command line, for example as a connection
+ * string. */
 static bool ask(struct server *s, const char *database, const char *sql)
 {
         char name[128];
@@ -78,8 +79,9 @@ static bool ask(struct server *s, const char *database, const char *sql)
         return false;
 }
 
-/* Reports the UNLOGGED tables of one database. The name is in hexadecimal, because it may contain any
- * character, and psql's output may also contain warnings. */
+/* Reports the UNLOGGED tables of one database. `hex` is the name of the database in hexadecimal. The name is
+ * encoded so that it can be extracted reliably from psql's output: a name may contain any character, and the
+ * output may also contain warnings. */
 static void look_at_database(struct server *s, const char *hex)
 {
         char database[64] = "";

@@ -41,8 +41,8 @@ static const struct machine_address *find_here(const struct comparison *c, const
         return NULL;
 }
 
-/* Compares the prefix length and the interface of an address. The values are those that the kernel reports,
- * whatever label `ip addr` shows. */
+/* Reports if the prefix length or the interface of an address on this machine (`here`) differs from the
+ * configuration. The interface is the real one, not an alias label such as eth0:1 that `ip addr` may show. */
 static void compare_address(struct comparison *c, const struct config_group *g,
                             const struct config_resource *r, const struct machine_address *here)
 {
@@ -123,7 +123,8 @@ static void compare_director(struct comparison *c, const struct config_group *g,
         if (!error && plan_from_config(d, &plan, why) == 0) {
                 struct farm *farm = farm_new(&plan);
                 if (farm)
-                        /* Treat the real servers that the other product found healthy as healthy. */
+                        /* Take the health of the real servers from the kernel's current table, as the product
+                         * that is being replaced has set it. This command runs no health checks. */
                         farm_find(farm, &actual);
                 if (farm && farm_table(farm, instant_now(), &wanted) == 0)
                         compare_tables(c, g, &wanted, &actual);
@@ -157,8 +158,8 @@ static void compare_group(struct comparison *c, const struct config_group *g)
         else
                 printf("group %s: %s, which matches the configuration\n", g->name,
                        here ? "active on this machine" : "not active on this machine");
-        /* A director without a virtual IP, such as a standalone ldirectord, is compared on the group's
-         * preferred node. */
+        /* A group without a virtual IP, such as one for a standalone ldirectord, gives no sign of where it is
+         * active. Assume that it is active on its preferred node, and compare the IPVS table there. */
         here |= count == 0 && g->node[0] == c->self;
         for (size_t i = 0; here && i < g->resource_count; i++)
                 if (g->resource[i].director)
@@ -180,8 +181,8 @@ static bool is_in_file(const struct config *c, const struct ip *ip)
 }
 
 /* Reports addresses that look like virtual IPs but are not in the configuration. An address is probably a
- * virtual IP if it is a further address in a subnet of the same interface, or if it has a host prefix (/32 or
- * /128). */
+ * virtual IP if the interface already has another address in the same subnet, or if the address has a host
+ * prefix (/32 or /128). */
 static void find_others(struct comparison *c)
 {
         char text[IP_TEXT];

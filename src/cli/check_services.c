@@ -1,6 +1,6 @@
 /* The part of `haven check` that inspects the systemd units of services on this machine. It warns about units
- * that are missing or masked, and about wrapper units, which would appear healthy after their server had
- * failed. */
+ * that are missing or masked. It also warns about wrapper units that only start other units, because such a
+ * unit still appears healthy after the actual server has failed. */
 #include "cli/offline.h"
 
 #include "agent/run.h"
@@ -28,8 +28,9 @@ static const char *property(const char *properties, const char *name)
         return value;
 }
 
-/* Returns the first instance of `unit` in the space-separated list `wants`, or NULL. Modifies `wants`. For
- * example, Debian's postgresql.service only pulls in postgresql@15-main.service. */
+/* Returns the first template instance of `unit` (NAME@...) in the space-separated list `wants`, or NULL.
+ * Modifies `wants`. For example, Debian's postgresql.service is a wrapper that wants the instance
+ * postgresql@15-main.service. */
 static const char *find_instance(const char *unit, char *wants)
 {
         size_t n = strcspn(unit, ".");

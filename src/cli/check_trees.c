@@ -1,5 +1,5 @@
-/* The part of `haven check` that warns about content of a mirrored directory that is not replicated like
- * ordinary files, such as databases and disk images in use. */
+/* The part of `haven check` that scans a mirrored directory and warns about content that cannot be replicated
+ * like ordinary files, such as databases and disk images that are in use. */
 #include "cli/offline.h"
 
 #include "base/text.h"

@@ -20,9 +20,12 @@ enum cli_status {
         CLI_NOT_DONE = 1, /* one line on stderr says why and what to do */
         CLI_USAGE = 2,
         CLI_NO_DAEMON = 3,
-        CLI_HEALTH_UNKNOWN = 3, /* only for `haven health`, whose statuses 1 and 2 describe the cluster */
-        /* Statuses of `haven run`. As with timeout(1), these values are distinct from the usual exit statuses
-         * of the command that is run. */
+        /* only for `haven health`, which follows the Nagios convention: 1 is a warning, 2 is critical and 3
+         * is unknown */
+        CLI_HEALTH_UNKNOWN = 3,
+        /* Exit statuses with which `haven run` reports its own outcome: the group has left this node, or the
+         * program was not run. As with timeout(1), the values are chosen so that they are unlikely to clash
+         * with the program's own statuses. */
         CLI_GROUP_LEFT = 124,
         CLI_NOT_RUN = 125,
 };
@@ -89,8 +92,9 @@ struct command {
         int words_min;
         int words_max;
         uint64_t
-                /* Allowed options, each as 1 << enum cli_option. If OPTION_JSON is not among them, --json
-                 * prints the generic object of result.h. */
+                /* The allowed options, as a bit mask of 1 << enum cli_option. Every command accepts --json.
+                 * If OPTION_JSON is in the mask, the command prints its own JSON; otherwise the generic
+                 * result object of result.h is printed. */
                 options;
         const char *summary;
         const char *help; /* description and examples for --help */
@@ -103,17 +107,17 @@ extern const struct command commands[];
 const struct command *command_find(const char *name);
 /* Returns the name of the command that is most similar to a mistyped name, or NULL. */
 const char *command_nearest(const char *name);
-/* Returns the exit status for a usage error. This is CLI_USAGE, except for `haven health`, where that value
- * means an outage. */
+/* Returns the exit status for a usage error. This is CLI_USAGE (2), except for `haven health`, whose status 2
+ * would report the cluster as critical. */
 enum cli_status command_usage_status(const struct command *command);
 /* Prints the reason and how to ask for help on stderr. Returns command_usage_status(). */
 enum cli_status command_usage_error(const struct command *command, const char *format, ...)
         __attribute__((format(printf, 2, 3)));
 /* Prints "haven: REASON" on stderr. Returns CLI_NOT_DONE. */
 enum cli_status cli_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
-/* Flushes stdout. Returns CLI_DONE if all output was written, and otherwise prints the reason. Commands that
- * keep printing must call this function: if SIGPIPE is ignored, as under systemd, nothing else reveals that
- * the reader has exited. */
+/* Flushes stdout. Returns CLI_DONE if all output was written. Otherwise prints the reason and returns a
+ * failure status. Commands that print continuously must call this function to notice that the reader of their
+ * output has exited, because SIGPIPE may be ignored, as it is under systemd. */
 enum cli_status cli_flush(void);
 
 /* Separates options from positional arguments. Returns CLI_DONE, or prints a usage error and returns its
@@ -140,8 +144,8 @@ long long cli_number(const json_t *object, const char *member);
 /* Returns true if `word` is in the space-separated list `words`, such as the list of nodes on which a group
  * has failed. */
 bool cli_has_word(const char *words, const char *word);
-/* Returns the name of the user who runs the command, or of the original user under sudo, for use in records.
- * The result is valid until the next call. */
+/* Returns the name of the user who runs the command, for the record of who did what. Under sudo, returns the
+ * name of the original user. The result is valid until the next call. */
 const char *cli_who(void);
 
 enum cli_status command_status(const struct command *command, const struct arguments *a);
@@ -173,7 +177,7 @@ enum cli_status command_confirm_off(const struct command *command, const struct 
 enum cli_status command_reload(const struct command *command, const struct arguments *a);
 enum cli_status command_confirm(const struct command *command, const struct arguments *a);
 enum cli_status command_apply(const struct command *command, const struct arguments *a);
-/* Runs `haven apply PATH` in a child process. Returns whether it has succeeded. */
+/* Runs `haven apply PATH` in a child process. Returns true if the command succeeded. */
 bool apply_file(const char *socket, const char *path);
 /* apply_is_unconfirmed() returns true if a `haven apply --confirm` is waiting for confirmation. In that case,
  * `haven confirm` calls apply_confirm(). */
@@ -196,7 +200,8 @@ enum cli_status command_disk(const struct command *command, const struct argumen
 enum cli_status command_files(const struct command *command, const struct arguments *a);
 enum cli_status command_firewall(const struct command *command, const struct arguments *a);
 enum cli_status command_active(const struct command *command, const struct arguments *a);
-/* May also return the exit status of the command that it ran. */
+/* Implements `haven run`. The result can also be the exit status of the program that was run, which need not
+ * be a value of enum cli_status. */
 enum cli_status command_run(const struct command *command, const struct arguments *a);
 enum cli_status command_lock(const struct command *command, const struct arguments *a);
 enum cli_status command_help(const struct command *command, const struct arguments *a);

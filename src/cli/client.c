@@ -13,10 +13,13 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define EVERY_MS       10
-#define ASKED_MAX      100          /* maximum number of pending connections: one second's worth */
-#define MISSING        span_ms(100) /* a longer time between two responses counts as a gap */
-#define PORT_OF_NO_ONE 9 /* the discard port; any node that has the address refuses the connection */
+#define EVERY_MS  10
+#define ASKED_MAX 100 /* maximum number of pending connections: one second's worth */
+/* if the time between two responses is longer than this, the service was interrupted */
+#define MISSING span_ms(100)
+/* the discard port, which is normally closed, so that a node with the address responds by refusing the
+ * connection */
+#define PORT_OF_NO_ONE 9
 
 struct client {
         struct sockaddr_storage address;
@@ -26,7 +29,7 @@ struct client {
         pthread_mutex_t lock; /* protects all fields below */
         bool ends;
         instant last;      /* time of the last response; 0 if there was none */
-        instant gap_ended; /* end of the last gap that was longer than MISSING */
+        instant gap_ended; /* time of the first response after the latest interruption (see MISSING) */
         span longest;
 };
 
@@ -78,7 +81,9 @@ static int ask_once(struct client *c)
         int error = connect(fd, (const struct sockaddr *)&c->address, c->size) == 0 ? 0 : errno;
         if (error == EINPROGRESS)
                 return fd;
-        judge(c, error); /* An immediate result comes from this machine itself. */
+        /* connect() has finished at once, which means that this machine itself accepted or refused the
+         * connection. */
+        judge(c, error);
         close(fd);
         return -1;
 }
@@ -100,7 +105,8 @@ static bool has_ended(struct client *c)
         return ends;
 }
 
-/* The client thread. Pending connections are kept in a ring, in which a new attempt replaces the oldest. */
+/* The main function of the client thread. Starts a connection attempt every EVERY_MS. Pending attempts are
+ * kept in a ring buffer, so an attempt that gets no response is abandoned when its slot is reused. */
 static void *run(void *user)
 {
         struct client *c = user;

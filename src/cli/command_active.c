@@ -1,5 +1,5 @@
 /* `haven active`: reports whether a group runs on this node, by reading havend's status file through
- * libhaven. Also implements here.h. */
+ * libhaven. This file also implements the helper functions declared in here.h. */
 #include "cli/here.h"
 
 #include "base/text.h"
@@ -28,8 +28,8 @@ void here_say(const char *directory, const char *group, int error)
 {
         if (error == -ENOENT)
                 cli_fail("group '%s' does not exist; 'haven status' lists the groups", group);
-        /* Stay quiet without a terminal: a timer may run this command every minute, even where havend is
-         * stopped. */
+        /* Report that havend is not running only if stderr is a terminal. A cron job or timer may run this
+         * command every minute, even on a node where havend is stopped, and should not fill the logs. */
         else if (error && isatty(STDERR_FILENO))
                 cli_fail(
                         "havend is not running on this machine (checked in %s), so group %s is not active here",

@@ -191,8 +191,8 @@ static void print_group(const struct config *c, const struct config_group *g)
         print_mirrors(g);
 }
 
-/* Prints whether the quorum prevents split brain, in the terms that `haven status` uses, and what a different
- * number of nodes would require. */
+/* Prints whether the quorum setup prevents split brain, in the same terms as `haven status`. Also says what
+ * the operator must do about the arbiter when the number of nodes changes. */
 static void print_promise(const struct config *c)
 {
         const char *kind = arbiter_kind_name(c->arbiter.kind);
@@ -259,8 +259,8 @@ static void print_disk(const struct config *c)
         putchar('\n');
 }
 
-/* Prints how long a heartbeat takes on each serial line, the only type of link that heartbeats can
- * saturate. */
+/* Prints how long it takes to send a heartbeat over each serial line. Serial lines are the only links so slow
+ * that heartbeats can saturate them. */
 static void print_lines(const struct config *c)
 {
         for (int l = 0; l < (int)c->link_count; l++)
@@ -286,8 +286,9 @@ static void print_depends(const char *before, char *const *depends)
                 printf("%s%s", before, *depends);
 }
 
-/* Prints a check's interval and its worst-case detection time. In the worst case, the service fails just
- * after a probe, and `fall` probes must then time out. */
+/* Prints a check's interval and the longest time that it can take to detect a failure. In the worst case, the
+ * service fails just after a successful probe, and is declared down only after `fall` consecutive probes have
+ * failed. */
 static void print_watch_check(const struct config_watch_check *w)
 {
         const struct config_check *k = w->check[0];
@@ -339,10 +340,10 @@ static void print_watches(const struct config *c)
 
 #define HOLDS_LITTLE span_ms(50)
 
-/* Warns if a reload could delay heartbeats enough to cause a failover. haven-core parses a new configuration
- * in a worker thread, but applies it in one event loop iteration, during which no heartbeat is sent.
- * Measurements show that applying takes two fifths of the parsing time. This process has just parsed the
- * file, so its CPU time serves as the estimate. */
+/* Warns if reloading this configuration could delay heartbeats enough to cause a failover. haven-core parses
+ * a new configuration in a worker thread, but applies it in one event loop iteration, during which no
+ * heartbeat is sent. Measurements show that applying takes about 2/5 of the time for parsing. This process
+ * has just parsed the same file, so the delay is estimated as 2/5 of the CPU time that it has used. */
 static void print_reload(const struct config *c)
 {
         struct timespec used;
@@ -391,7 +392,8 @@ enum cli_status command_check(const struct command *command, const struct argume
         }
         bool good = a->given[OPTION_PRINT] || check_files(c, a->count == 0);
         good = (a->given[OPTION_PRINT] || check_director_files(c)) && good;
-        /* Agent parameters are part of the file, so an error in them makes the file itself invalid. */
+        /* `itself` tells whether the file as such is valid, whereas `good` is about this machine. Errors in
+         * the parameters of OCF agents are errors in the file. */
         bool itself = a->given[OPTION_PRINT] || check_agents(c);
         if (itself && a->given[OPTION_VALIDATE])
                 itself = validate_agents(a, c);

@@ -114,8 +114,8 @@ static enum cli_status print_all(const json_t *view, const json_t *checks)
         return CLI_DONE;
 }
 
-/* Sends two requests: the checks of the groups are part of the status, while the monitored services require
- * the request "checks". */
+/* Implements `haven checks`. This takes two requests to havend: "status" returns the health checks of the
+ * groups, and "checks" returns all others, such as those of `watch` sections. */
 enum cli_status command_checks(const struct command *command, const struct arguments *a)
 {
         json_t *status, *answer, *checks;

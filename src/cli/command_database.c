@@ -6,7 +6,8 @@
 
 #include <string.h>
 
-#define CHOICE_LIMIT span_s(15) /* time allowed for the cluster leader to learn of the adopted data */
+/* how long 'adopt' waits for the cluster leader to learn that the chosen node has data */
+#define CHOICE_LIMIT span_s(15)
 
 static json_t *describe(struct database_run *run, const char *node)
 {

@@ -17,18 +17,22 @@
 #include <time.h>
 #include <unistd.h>
 
-#define WATCH_S 2 /* how long to watch for writes; a node that uses the area writes more often than this */
+/* Seconds to watch the disk for writes before overwriting it. A running node writes at least once in that
+ * time. */
+#define WATCH_S 2
 #define CHUNK   (64 * DISK_BLOCK)
 
 static _Alignas(DISK_BLOCK) uint8_t records[DISK_NODES_MAX][2 * DISK_RECORD];
 static _Alignas(DISK_BLOCK) uint8_t zeros[CHUNK];
 
-/* The newest record of one node, decoded without the cluster key and therefore not authenticated. */
+/* The newest record that one node has written to the disk. The record is decoded without the cluster key, and
+ * is therefore not authenticated. */
 struct slot {
         enum disk_refusal is;
         struct disk_record record;
         enum disk_refusal life_is;
-        struct disk_life life; /* the record that the node's haven-pill writes */
+        /* the status record of the node's haven-pill process, which checks the disk for poison pills */
+        struct disk_life life;
 };
 
 static int read_slots(const struct area *a, const struct disk_header *h, struct slot *ret_slot)
@@ -93,8 +97,8 @@ static int make_file(const char *path, uint64_t bytes)
         return -error;
 }
 
-/* Returns true if the block device is mounted or otherwise in use by the system, as the kernel reports for
- * O_EXCL (see open(2)). */
+/* Returns true if the block device is mounted or otherwise in use by the system. In that case, opening it
+ * with O_EXCL fails with EBUSY (see open(2)). */
 static bool is_in_use(const char *path)
 {
         int fd = open(path, O_RDONLY | O_EXCL | O_CLOEXEC);

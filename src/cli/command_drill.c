@@ -12,10 +12,13 @@
 #include <string.h>
 #include <time.h>
 
-#define ANSWERS_WITHIN span_s(2)    /* the service must respond within this time before the test starts */
-#define QUIET          span_ms(500) /* time without a gap after which the service counts as restored */
-#define MOVES_WITHIN   span_s(80)   /* below the 90 s after which havend ends a drill */
-#define RETURNS_ALONE  span_s(3)    /* time to wait for an automatic failback before moving the group back */
+#define ANSWERS_WITHIN span_s(2) /* the service must respond within this time before the test starts */
+/* the service counts as restored once it has responded without interruption for this long */
+#define QUIET span_ms(500)
+/* timeout for the group to start on a node; shorter than the 90 s after which havend ends a drill by
+ * itself */
+#define MOVES_WITHIN  span_s(80)
+#define RETURNS_ALONE span_s(3) /* time to wait for an automatic failback before moving the group back */
 
 struct drill {
         const struct arguments *a;
@@ -25,7 +28,9 @@ struct drill {
         span outage;
 };
 
-/* Sends one step of the drill to havend, and copies the text of the response to `text`. */
+/* Sends the request "drill" to havend, and copies the text of the response to `text`. `what` names the step:
+ * "" asks for the address to test, "begin" simulates the failure, and "end" finishes the drill. A nonzero
+ * `outage` is sent as the measured result. */
 static enum cli_status step(const struct drill *d, const char *what, span outage, char *text, size_t size)
 {
         char lasts[SPAN_TEXT];
@@ -79,7 +84,7 @@ static enum cli_status open_client(struct drill *d, const char *target)
 }
 
 /* Stores in `node` the node on which the group is started, or "" if it is not started. Sets *ret_lost if the
- * target node could not start the group. */
+ * group is gone, failed or blocked, or has failed on the drill's target node. */
 static enum cli_status where(const struct drill *d, char node[NAME_SIZE], bool *ret_lost)
 {
         struct view *v = calloc(1, sizeof(*v));
@@ -103,9 +108,9 @@ static enum cli_status where(const struct drill *d, char node[NAME_SIZE], bool *
         return status;
 }
 
-/* Waits until the group is started on `node`, or on any node if `node` is NULL, and the client has received
- * responses without a gap for QUIET. Returns CLI_NOT_DONE if the group fails to start there, or on
- * timeout. */
+/* Waits until the group is started on `node` (on any node if `node` is NULL), and the test client has
+ * received responses without interruption for the time QUIET. Returns CLI_NOT_DONE if the group fails to
+ * start on `node`, or if the timeout `within` expires. */
 static enum cli_status wait_served(const struct drill *d, const char *node, span within)
 {
         instant until = instant_add(instant_now(), within);

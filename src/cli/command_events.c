@@ -9,8 +9,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* The timeout for --all is long, because the events of other nodes arrive in the spare space of
- * heartbeats. */
+/* Timeout in seconds for --all. It is long because the other nodes send their events slowly, in the unused
+ * space of their heartbeat packets. */
 #define PATIENCE_ALL_S 60
 #define COUNT_MOST     1000
 #define COUNT_ALL_MOST 200
@@ -32,13 +32,15 @@ struct reading {
         const struct arguments *a;
         struct connection connection;
         const char *about; /* group or node name to filter by; NULL for all events */
-        json_t *past;      /* events buffered until the last one has arrived; NULL to print each at once */
-        size_t most;       /* maximum number of events to keep in `past` */
-        json_int_t last;   /* number of the newest event received */
+        /* events collected for printing after the last one has arrived; NULL if each event is printed at
+         * once */
+        json_t *past;
+        size_t most;     /* maximum number of events to keep in `past` */
+        json_int_t last; /* number of the newest event received */
 };
 
-/* Prints the buffered events, with a column for the node that recorded each. Reports on stderr the nodes in
- * `silent`, which did not answer. */
+/* Prints the collected events, with a column for the node that recorded each. `silent` is an array of the
+ * nodes that did not answer; a warning for each of them is printed on stderr. */
 static void print_past(const struct reading *r, const json_t *silent)
 {
         struct view_event e;
@@ -174,8 +176,8 @@ enum cli_status command_events(const struct command *command, const struct argum
                 connection_set_patience(&r.connection, all ? PATIENCE_ALL_S : PATIENCE_LOOK_S);
         r.most = (size_t)n;
         r.past = all || r.about ? json_array() : NULL;
-        /* Filtering by group or node is done here, so that it also works with a havend of an earlier
-         * release. */
+        /* To filter by group or node, request as many events as possible and filter them in this process.
+         * Filtering is not left to havend, so that it also works with a havend of an earlier release. */
         send_request(&r, follow && !r.past, r.about ? most : (int)n);
         status = take_events(&r);
         if (status == CLI_DONE && follow && r.past) {

@@ -13,8 +13,10 @@
 #include <unistd.h>
 
 #define LOOK_MS 200
-#define BEGIN_S 5   /* time allowed for the replicated state to show that fencing has begun */
-#define FENCE_S 600 /* total time allowed; there can be several fencing levels, each with its own timeouts */
+#define BEGIN_S 5 /* seconds to wait for the status to show that fencing has begun */
+/* seconds to wait for the result; long, because several fence devices may be tried in turn, each with its own
+ * timeouts */
+#define FENCE_S 600
 
 static bool agreed(const char *question, const char *node)
 {

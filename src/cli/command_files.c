@@ -1,6 +1,6 @@
-/* `haven files`: lists the files that the mirrors of this node have quarantined, and passes an operator's
- * --force or --accept-loss to a mirror. haven-mirror reads that decision from the directory itself, so the
- * command does not require a running havend. */
+/* `haven files`: lists the quarantined files of the mirrored directories on this node. With --force or
+ * --accept-loss, the command instead records the operator's decision in the mirror's directory, where
+ * haven-mirror reads it. The command therefore does not require a running havend. */
 #include "cli/offline.h"
 
 #include "base/text.h"
@@ -17,9 +17,9 @@
 
 #define PLACES 2
 
-/* Builds the two possible paths of the quarantine directory. It is inside the mirrored tree if the tree is a
- * mount point, and otherwise next to the tree (src/mirror/tree.h). Both can exist, for example if the tree's
- * disk was not mounted for some time. */
+/* Builds the two possible paths of the quarantine directory for the mirrored directory `path`. The quarantine
+ * is inside the mirrored directory if that is a mount point, and otherwise next to it (src/mirror/tree.h).
+ * Both paths can exist, for example if the directory's disk was not mounted for some time. */
 static void name_places(const char *path, char aside[static PLACES][PATH_MAX])
 {
         const char *name = strrchr(path, '/') + 1;

@@ -1,4 +1,5 @@
-/* `haven health`: prints the cluster's list of problems, and exits like a Nagios plugin. */
+/* `haven health`: prints the cluster's list of problems, and reports the overall health in its exit status,
+ * as a Nagios plugin does. */
 #include "cli/connection.h"
 
 #include "api/view_health.h"
@@ -10,7 +11,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define TIMEOUT_DEFAULT span_s(8) /* NRPE terminates a plugin after 10 s */
+#define TIMEOUT_DEFAULT span_s(8) /* shorter than the 10 s after which Nagios's NRPE terminates a plugin */
 #define POLL_US         250000
 
 /* Reads the status from havend's response into `v`. Returns NULL on success, or the reason why the response
@@ -27,8 +28,8 @@ static const char *read_health(const json_t *answer, struct view *v)
         return NULL;
 }
 
-/* Requests the status, and repeats the request until `timeout` while the health is unknown. Returns NULL on
- * success, or the reason why there is no result. */
+/* Fetches the status from havend into `v`. While the health is unknown, because some checks have no result
+ * yet, asks again for up to `timeout`. Returns NULL on success, or the reason why there is no result. */
 static const char *fetch_health(const char *socket, span timeout, struct view *v)
 {
         instant deadline = instant_add(instant_now(), timeout);

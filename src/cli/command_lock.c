@@ -11,9 +11,12 @@
 #include <string.h>
 #include <unistd.h>
 
-#define LEADER_WAIT span_s(10) /* enough time to elect a new cluster leader, if that is possible */
-#define GRANT_WAIT  span_s(1)  /* even a free lock is granted only after the leader has saved its state */
-#define NAME_MAX_   30
+/* timeout without --wait; long enough for the election of a new cluster leader, which grants the locks */
+#define LEADER_WAIT span_s(10)
+/* minimum timeout with --wait, because even a free lock is granted only after the leader has saved its state
+ * to disk */
+#define GRANT_WAIT span_s(1)
+#define NAME_MAX_  30
 
 /* Parses the value of --wait. A plain number means seconds, as in similar programs. */
 static bool take_wait(const char *text, span *ret_wait)
@@ -29,8 +32,9 @@ static bool take_wait(const char *text, span *ret_wait)
         return span_parse(text, ret_wait) == 0;
 }
 
-/* Explains why the lock was not acquired, and returns the exit status. A lock that is held elsewhere is
- * reported only on a terminal, because that is the normal case for a timer that runs on every node. */
+/* Explains why the lock was not acquired, and returns the exit status. If the lock is merely held by another
+ * program, the message is printed only if stderr is a terminal. That outcome is normal for a scheduled job
+ * that starts on every node, and should not fill the logs. */
 static int say_why(const struct run *r, const char *directory, int error)
 {
         const char *name = r->name + 1;
@@ -51,8 +55,8 @@ static int say_why(const struct run *r, const char *directory, int error)
         return conflict ? run_conflict(r) : CLI_NOT_RUN;
 }
 
-/* Acquires the lock by the deadline `due`, and runs the command. If `waits` is set, keeps waiting while
- * another program holds the lock. */
+/* Tries to acquire the lock until the deadline `due`, and then runs the command. If another program holds the
+ * lock, gives up at once unless `waits` is set. Returns the exit status. */
 static int take_and_run(struct run *r, const char *directory, bool waits, instant due)
 {
         struct haven_role here;

@@ -7,13 +7,14 @@
 #include <string.h>
 #include <time.h>
 
-/* If the data in a response is older than OLD_MS, the request is repeated, for one second at most. */
+/* If a response has data older than OLD_MS, the request is repeated, up to ASK_MOST times at intervals of
+ * ASK_AGAIN_MS. */
 #define OLD_MS       2000
 #define ASK_AGAIN_MS 100
 #define ASK_MOST     10
 
-/* Returns true if the data of an active director is stale. havend reads large tables in the background, and
- * reports the age of its copy. */
+/* Returns true if the table of an active director in the response is stale. havend reads large tables from
+ * the kernel in the background, so it responds with a cached copy and reports the age of that copy. */
 static bool is_old(const json_t *lvs)
 {
         const json_t *director;

@@ -1,4 +1,5 @@
-/* `haven mirror`: operations on mirrored directories. This file checks the arguments and finds the mirror of each PATH. */
+/* `haven mirror`: operations on mirrored directories. This file checks the arguments, and finds the mirrored
+ * directory that contains each PATH argument. */
 #include "cli/mirror.h"
 #include "cli/offline.h"
 
@@ -48,7 +49,9 @@ static bool normalize(const char *given, char path[static PATH_MAX])
         return true;
 }
 
-/* Resolves the symbolic links among the parent directories of `path`, as far as those exist. */
+/* Writes to `resolved` a copy of `path` in which symbolic links in the parent directories are resolved.
+ * Parent directories that do not exist, and the last component, are kept as they are. Returns false if no
+ * parent could be resolved. */
 static bool resolve_parents(const char *path, char resolved[static PATH_MAX])
 {
         char parent[PATH_MAX];
@@ -72,7 +75,8 @@ static bool take_path(struct mirror_run *run, const char *directory, const char 
                text_copy(run->path, sizeof(run->path), path + n + (path[n] == '/'));
 }
 
-/* Advances `run` to the next mirror of the configuration. */
+/* Sets `run->group` and `run->mirror` to the next mirror resource in the configuration. Returns false if
+ * there is none. */
 static bool next_mirror(struct mirror_run *run)
 {
         const struct config *c = run->config;

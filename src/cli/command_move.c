@@ -9,7 +9,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define PATIENCE_S 600 /* services may take minutes to stop, and to start */
+#define PATIENCE_S 600 /* timeout for the whole move; services may take minutes to stop and to start */
 /* If the group is neither starting nor stopping for this long, the move has stalled. */
 #define STILL_MS 2000
 
@@ -85,7 +85,8 @@ static bool is_still(const struct view_group *g)
         return strcmp(g->state, "starting") != 0 && strcmp(g->state, "stopping") != 0;
 }
 
-/* Prints the group's state and what the group is waiting for, unless that line was the last one printed. */
+/* Prints the group's state and what the group is waiting for. `told` holds the line that was printed last;
+ * the same line is not printed twice in a row. */
 static void tell(const struct view_group *g, char told[static STEP_TEXT])
 {
         char text[STEP_TEXT];
@@ -100,9 +101,9 @@ static void tell(const struct view_group *g, char told[static STEP_TEXT])
         fflush(stdout);
 }
 
-/* Returns true if the move cannot complete, and writes the reason to `text`. A target node that stops
- * responding during the move is not waited for: the cluster gives the group back to its previous node, and
- * drops the request. */
+/* Returns true if there is no point in waiting for the move any longer, and writes the reason to `text`. One
+ * such case is a target node that stops responding during the move. The cluster then gives the group back to
+ * its previous node and drops the move request. */
 static bool is_hopeless(const struct view *v, const struct wish *w, const struct view_group *g,
                         const struct progress *p, char *text, size_t size)
 {
@@ -160,8 +161,8 @@ static bool is_over(const struct view *v, const struct wish *w, struct progress 
         return *ret_status != CLI_DONE;
 }
 
-/* Prints the output of `haven explain`, once, if the group keeps running on its node and has not begun to
- * move. */
+/* Tells the user why the move is delayed, by printing the output of `haven explain`. This is done at most
+ * once, when the group has been neither starting nor stopping for STILL_MS. */
 static void explain(const struct arguments *a, const struct wish *w, struct progress *p)
 {
         json_t *answer;

@@ -25,9 +25,10 @@ static enum cli_status order(const struct arguments *a, json_t *request)
         return CLI_DONE;
 }
 
-/* Prints the response to a command that is not waited for. havend answers "done" as soon as it has recorded
- * the command, and scripts rely on that word. On a terminal or with --json, the message says instead that the
- * command has not finished yet, if that is so. */
+/* Prints havend's response `text` to a command that was given without --wait. havend answers "done" as soon
+ * as it has recorded the command, even if the effect is still to come. Scripts rely on that word, so it is
+ * normally printed unchanged. On a terminal or with --json, this function checks whether the command has
+ * taken effect, and prints "accepted, but not finished yet" if it has not. */
 static void print_accepted(const struct arguments *a, struct goal *goal, const char *text)
 {
         char missing[GOAL_TEXT];
@@ -57,7 +58,8 @@ static enum cli_status order_goal(const struct command *command, const struct ar
                 return status;
         }
         goal->after_command = true;
-        /* This first probe records the groups that will have to move. */
+        /* Look at the status before sending the command, so that `goal` records which groups run on the node
+         * now and will have to move. */
         if (waits && goal->kind == GOAL_NODE_STANDBY)
                 goal_probe(goal, a->socket, unused);
         status = ask(a->socket, request, PATIENCE_ORDER_S, &answer);
@@ -152,8 +154,9 @@ static const char *rest_of(const struct arguments *a, int from, char *text, size
         return a->count > from ? text : NULL;
 }
 
-/* Returns the number of words before "on" or "off": "group GROUP", "node NODE", "resource GROUP RESOURCE", or
- * none. */
+/* Returns the number of arguments of `haven maintenance` that come before "on" or "off", given the first
+ * argument. The result is 2 for "group GROUP" and "node NODE", 3 for "resource GROUP RESOURCE", and otherwise
+ * 0. */
 static int object_words(const char *first)
 {
         if (strcmp(first, "resource") == 0)
@@ -192,7 +195,8 @@ enum cli_status command_maintenance(const struct command *command, const struct 
         r = with(r, "resource", at == 3 ? a->word[2] : NULL);
         r = with(r, "for", timed ? a->word[text++] : NULL);
         r = with(r, "text", rest_of(a, text, words, sizeof(words)));
-        /* A havend that is too old to report its version rejects the member "who". */
+        /* Send the member "who" only if havend reports its version. Releases that are too old to report it
+         * would reject that member. */
         json_t *answer = ask_quietly(a->socket, "status");
         r = with(r, "who", json_object_get(answer, "version") ? cli_who() : NULL);
         json_decref(answer);

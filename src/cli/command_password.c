@@ -16,7 +16,8 @@
 #define NAME_MAX_BYTES 31
 #define SHORTEST       8
 #define PASSES         2 /* the lowest number of passes that is recommended for Argon2id */
-/* The recommended memory for that number of passes. haven-web verifies at most four passwords at once. */
+/* The memory size in bytes that is recommended for Argon2id with that number of passes. haven-web needs this
+ * much for each password that it verifies, and verifies at most four at once. */
 #define MEMORY (19U << 20)
 
 static volatile sig_atomic_t ended_by;

@@ -16,7 +16,8 @@ struct report {
         const struct config *config;
         json_t *cases; /* JSON output; NULL if a table is printed */
         int first_width;
-        /* The numbers of cases with 0, 1 and 2 failed nodes in which a group cannot run. */
+        /* The number of simulated cases in which some group cannot run, counted separately for cases with 0,
+         * 1 and 2 failed nodes. */
         unsigned lost_by_none, lost_by_one, lost_by_two;
         bool by_hand; /* some group fails over only after an operator runs `haven confirm-off` */
 };
@@ -122,9 +123,10 @@ static void print_case(const struct report *r, const struct prove_case *c)
                 printf("%-*s  all groups stop: no quorum\n", r->first_width, "");
 }
 
-/* Reports the condition for a failover of each group with exclusive data, as text or into the JSON array
- * `to`. Placement alone is not enough for such a group: it waits until the failed node can no longer write
- * the data. */
+/* Reports what must happen before each group with `exclusive = data` can fail over, such as fencing. Having
+ * another node to run on is not enough for such a group: it must also wait until the failed node can no
+ * longer write the data. The report is appended to the JSON array `to`, or printed as text if `to` is
+ * NULL. */
 static void tell_data(struct report *r, const struct config *c, json_t *to)
 {
         for (size_t i = 0; i < c->group_count; i++) {
@@ -168,7 +170,8 @@ static void print_end(const struct report *r)
 
 /* --- JSON output --- */
 
-/* Adds the nodes that run the group's instances or replicas, in the order of the group's node list. */
+/* Adds to the JSON object `to` the list of nodes that run the instances or replicas of group `g` in case `c`,
+ * in the order of the group's node list. Does nothing for a group that has neither. */
 static void add_instances(const struct report *r, const struct prove_case *c, uint8_t g, json_t *to)
 {
         const struct cluster_settings *s = r->settings;

@@ -10,12 +10,14 @@
 #include <string.h>
 #include <time.h>
 
-#define BACK_S  10 /* generous, because haven-core is back within its lease, well below a second */
-#define GONE_S  60 /* havend elects a new leader first, and waits for systemd */
+/* seconds to wait for havend to respond again; generous, because a restart takes well under a second */
+#define BACK_S  10
+#define GONE_S  60 /* havend first waits for the election of a new leader and for systemd */
 #define LOOK_MS 20
 
-/* Returns the number that havend has given to the current haven-core process, and stores the boot count in
- * *ret_boot. Returns -1 if there is no response. */
+/* Identifies the running haven-core process, so that a restart can be detected. Returns the sequence number
+ * that havend gave to the process, and stores in *ret_boot the number of times that havend has been started.
+ * Returns -1 if there is no response. */
 static json_int_t core_number(const char *socket, json_int_t *ret_boot)
 {
         struct connection c;
@@ -76,7 +78,8 @@ enum cli_status command_restart(const struct command *command, const struct argu
         return a->count > 0 ? command_restart_resource(command, a) : restart_havend(command, a);
 }
 
-/* If havend cannot complete the exit, it starts another core. */
+/* Implements `haven detach`. If havend cannot complete its exit, it starts another haven-core, so a new
+ * haven-core means that the command has failed. */
 enum cli_status command_detach(const struct command *command, const struct arguments *a)
 {
         const struct timespec pause = {.tv_nsec = LOOK_MS * 1000000L};

@@ -1,6 +1,7 @@
 /* `haven run`: runs a command only while a group runs on this node. When the group is about to stop, the
- * command is asked to terminate, and the group waits for it (src/core/runs.c). The expiry of the cluster
- * lease cannot be delayed, so the command is killed before the lease expires. */
+ * command is asked to terminate, and the group waits for it (src/core/runs.c). If instead the node is about
+ * to lose its cluster lease (its permission to run groups), nothing can wait for the command, so it is killed
+ * before the lease expires. */
 #include "cli/here.h"
 #include "cli/run.h"
 
@@ -12,8 +13,8 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Takes a shared file lock for the group, which delays the group's stop while it is held. Returns the
- * descriptor, or prints the reason and returns -1. */
+/* Takes a shared lock on the group's byte in RUNS_FILE. havend delays stopping the group while this lock is
+ * held. Returns the descriptor that holds the lock, or prints the reason and returns -1. */
 static int lock_group(const struct run *r, const char *directory)
 {
         struct flock lock = {
@@ -41,7 +42,9 @@ static bool wait_for_group(struct run *r)
         for (;;) {
                 int error = run_look(r);
                 if (r->role.state == HAVEN_ACTIVE || error == -ENOENT)
-                        return true; /* The caller's next check reports an unknown group name. */
+                        /* If the group does not exist, stop waiting too. The caller checks the group again
+                         * and reports the error. */
+                        return true;
                 run_await(r, INSTANT_NEVER);
                 if (run_was_ended(r))
                         return false;

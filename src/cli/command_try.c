@@ -44,8 +44,8 @@ static struct config *read_check(const char *text)
         return c;
 }
 
-/* Finds the haven-checker executable. In a build tree, it is in the directory of havend instead of that of
- * `haven`. */
+/* Finds the haven-checker executable. If it is not in its usual location, also tries ../main, which is where
+ * it is in a build tree. */
 static int find_checker(char path[static PATH_SIZE])
 {
         char self[PATH_SIZE], room[PATH_SIZE];
@@ -70,8 +70,8 @@ static pid_t start_checker(const char *program, bool as_users, int *ret_fd)
                 return -1;
         pid = fork();
         if (pid == 0) {
-                /* Go through another descriptor, because dup2() onto the same descriptor would keep its
-                 * close-on-exec flag. */
+                /* Duplicate the socket to a spare descriptor first. If fd[1] happened to equal CHECKER_FD, a
+                 * direct dup2() would do nothing and leave the close-on-exec flag set. */
                 int other = fcntl(fd[1], F_DUPFD, CHECKER_FD + 1);
                 dup2(other, CHECKER_FD);
                 close(other);
@@ -85,8 +85,8 @@ static pid_t start_checker(const char *program, bool as_users, int *ret_fd)
         return pid;
 }
 
-/* Returns true if this is a trap check that has not received a message yet. A trap is passive, so a message
- * may still arrive. */
+/* Returns true if this is a trap check that has not received a message yet. A trap check does not probe
+ * anything, but waits for a message from outside, so it is worth waiting for a later report. */
 static bool waits_for_trap(const struct config_check *check, const struct packet *report)
 {
         return check->kind == CHECK_TRAP && report->outcome.told.us == 0;

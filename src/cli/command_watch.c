@@ -18,7 +18,8 @@
 #include <time.h>
 #include <unistd.h>
 
-/* Number of status updates between "lvs" requests if there is no director. A reload may add a director. */
+/* If the node has no director (load balancer), the request "lvs" is sent only once per this many status
+ * updates. It is still sent, because a reload may add a director. */
 #define LVS_RARELY 10
 #define RETRY_MS   1000 /* reconnection interval; havend may be restarting */
 
@@ -35,11 +36,11 @@ struct watch {
         struct view *old; /* in line mode, the status that was printed last */
         bool seen;        /* at least one status has been received */
 
-        /* A second connection, for the directors' tables. They are requested after each status update, or
-         * rarely if there is no director. */
+        /* A second connection to havend, used to request the load balancers' tables ("lvs") after a status
+         * update. */
         struct connection asking;
         bool asked;   /* a response on `asking` is outstanding */
-        int patience; /* number of status updates to skip before the next request */
+        int patience; /* number of status updates to let pass before the next "lvs" request */
         json_t *lvs;  /* the last response to "lvs", or NULL */
 };
 
@@ -167,7 +168,8 @@ static void lvs_ask(struct watch *w)
                 lvs_close(w);
 }
 
-/* Stores a new table, and prints its changes in line mode. Consumes `lvs`. */
+/* Stores a new response to "lvs", and prints what has changed unless the whole screen is redrawn. Consumes
+ * `lvs`. */
 static void lvs_take(struct watch *w, json_t *lvs)
 {
         char *text = NULL;

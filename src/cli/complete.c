@@ -1,5 +1,5 @@
-/* Shell completion for `haven`. The candidates come from the usage strings of the command table, and from the
- * running havend. */
+/* Shell completion for `haven`. The words that are offered come from the usage strings in the command table,
+ * and from the running havend, which supplies names such as those of groups and nodes. */
 #include "cli/agents.h"
 #include "cli/connection.h"
 
@@ -28,8 +28,9 @@ static void offer_names(const char *socket, const char *key, const char *start, 
         json_decref(answer);
 }
 
-/* Offers the names of monitored services. There may be thousands, so only the watch names are offered until
- * the user types a colon. Hosts are offered as @HOST after the user types "@". */
+/* Offers the names of monitored services, which have the form WATCH, WATCH:SERVICE or WATCH:SERVICE@HOST.
+ * There may be thousands, so only the WATCH names are offered until the user types a colon. Hosts are offered
+ * as @HOST after the user types "@". */
 static void offer_watched(const char *socket, const char *start, FILE *to)
 {
         json_t *answer = ask_quietly(socket, "checks"), *item, *seen = json_object();
@@ -94,9 +95,9 @@ static void offer_servers(const char *socket, const char *start, FILE *to)
         json_decref(answer);
 }
 
-/* Offers the candidates for positional argument `n`, according to the command's usage string. For example,
- * "GROUP [NODE]" describes two arguments, "on|off" lists the choices for one, and "WHAT..." also applies to
- * all later arguments. */
+/* Prints the possible completions of positional argument `n`, as derived from the command's usage string. For
+ * example, "GROUP [NODE]" describes two arguments, "on|off" lists the choices for one argument, and "WHAT..."
+ * applies to that argument and all later ones. */
 static void complete_word(const struct command *c, const char *socket, int n, const char *start, FILE *to)
 {
         char usage[96];
@@ -136,8 +137,9 @@ static void complete_word(const struct command *c, const char *socket, int n, co
         }
 }
 
-/* Completes the arguments of `haven maintenance`. `word` holds the `n` words after the command name. Returns
- * false if these words do not name an object. */
+/* Completes the arguments of `haven maintenance` in the forms that begin with "group", "node" or "resource".
+ * `word` holds the `n` words after the command name. Returns false if the words do not begin with one of
+ * these keywords. */
 static bool complete_maintenance(const char *socket, int n, char **word, const char *start, FILE *to)
 {
         static const char *const objects[] = {"group", "node", "resource"};

@@ -20,10 +20,12 @@
 
 /* Time allowed for a new haven-core to start listening after a restart or upgrade. */
 #define NEXT_CORE span_s(2)
-/* How long connection_again() retries. It cannot know whether a new haven-core will start. */
+/* How long connection_again() keeps trying before it concludes that havend has exited rather than
+ * restarted. */
 #define FOLLOWED_WITHIN  span_s(5)
 #define INPUT_ROOM_FIRST 65536
-/* Several times the size of the largest status. A longer line cannot come from havend. */
+/* Maximum size of the input buffer, and thus of a response line. The largest possible status is several times
+ * smaller. */
 #define INPUT_ROOM_MAX (16 * 1024 * 1024)
 
 /* Builds the path of the file `name` in the same directory as `path`. Returns false if the result is too
@@ -46,8 +48,8 @@ static void say_witness(const char *path)
                 fprintf(stderr, "; to query the witness on this machine, run 'haven -s %s status'", witness);
 }
 
-/* Returns advice for the case that havend is not running. A missing configuration file is named explicitly,
- * because systemd then skips havend and still reports success. */
+/* Returns advice for the user when havend is not running. A missing configuration file gets its own message,
+ * because in that case `systemctl start havend` reports success without starting anything. */
 static const char *remedy(const char *path)
 {
         if (havend_is_detached(path))
@@ -241,15 +243,15 @@ bool release_differs(const json_t *answer, char text[static RELEASE_TEXT])
         return true;
 }
 
-/* Returns true if havend has refused a request because it does not know the command or a member, as happens
- * with requests of a later release. */
+/* Returns true if havend has refused a request because it does not know the command or one of its members.
+ * This happens if havend is older than this program. */
 static bool is_unknown(const json_t *answer, const char *why)
 {
         const char *code = json_string_value(json_object_get(answer, "code"));
 
         if (code)
                 return strcmp(code, "unknown-command") == 0 || strcmp(code, "unknown-member") == 0;
-        /* Releases without error codes are recognized by their messages. */
+        /* Older releases send no error code, so look at the text of the message. */
         return strncmp(why, "unknown command", strlen("unknown command")) == 0 ||
                strstr(why, " takes no member ");
 }
@@ -295,7 +297,8 @@ enum cli_status ask(const char *socket, json_t *request, int patience_s, json_t 
                 /* Read even after EPIPE, because havend may have sent its reason for closing. */
                 error = connection_fill(&c);
         connection_close(&c);
-        /* A command without a response may have taken effect. */
+        /* Record for the --json result that the command may have changed something, unless havend has refused
+         * it or has said that nothing changed. Even a command that got no response may have taken effect. */
         if (!query && !json_is_false(json_object_get(answer, "ok")) &&
             !json_is_false(json_object_get(answer, "changed")))
                 result_changed();

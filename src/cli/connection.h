@@ -40,9 +40,11 @@ enum cli_status say_refused(const json_t *answer);
 enum cli_status say_lost(int error, int patience_s);
 
 /* Connects, sends one request, and stores the response in *ret_answer as a new reference. Consumes `request`.
- * A NULL request is reported as invalid UTF-8 in an argument, which is why jansson would fail to build it. On
- * failure, prints the reason on stderr and returns the exit status, which is CLI_NOT_DONE if havend refuses
- * the request. */
+ * `patience_s` is the timeout in seconds. On failure, prints the reason on stderr and returns the exit
+ * status, which is CLI_NOT_DONE if havend refuses the request.
+ *
+ * Callers may pass the result of json_pack() unchecked. It is NULL only if an argument is not valid UTF-8, so
+ * a NULL request is reported as that error. */
 enum cli_status ask(const char *socket, json_t *request, int patience_s, json_t **ret_answer);
 
 /* Sends a command without arguments, and returns the response as a new reference. Returns NULL, without a

@@ -36,8 +36,9 @@ void database_sleep(void);
 json_t *database_exchange(struct database_run *run, json_t *request);
 /* Sends a command for the group: "stop", "start" or "move". */
 bool database_command(struct database_run *run, const char *command, const char *node);
-/* Requests an operation on a node. Returns the state of that node's server as a new reference, as soon as the
- * node has accepted the operation. `duration` may be NULL. */
+/* Asks havend to start an operation on the database server of `node`. Returns as soon as that node has
+ * accepted the operation, without waiting for its end. The result is a new reference to a JSON description of
+ * the server's state. `duration` may be NULL. */
 json_t *database_call(struct database_run *run, const char *node, const char *operation,
                       const char *duration);
 /* Starts an operation, and prints its progress until it has ended. */

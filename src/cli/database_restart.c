@@ -1,5 +1,5 @@
-/* `haven database restart`: checks all servers first, and then restarts one at a time. Each replica is synchronous again before the
- * next server stops. */
+/* `haven database restart`: checks the configuration of all servers first, and then restarts one server at a
+ * time. The next server is not stopped until the restarted one is a synchronous replica again. */
 #include "cli/database.h"
 
 #include "base/instant.h"
@@ -11,9 +11,11 @@
 struct plan {
         struct database_group group;
         bool selected[NODES_MAX];
-        size_t primary;     /* index in group.node */
-        long long pid;      /* process ID of the primary server */
-        bool lowers_limits; /* the replicas need a second restart, after the switchover */
+        size_t primary; /* index in group.node */
+        long long pid;  /* process ID of the primary server */
+        /* a limit such as max_connections is being lowered, so the replicas need a second restart after the
+         * switchover */
+        bool lowers_limits;
 };
 
 static bool select_nodes(struct database_run *run, const char *node, struct plan *p)
@@ -86,8 +88,9 @@ static long long wait_until_ready(struct database_run *run, const char *node)
         return pid;
 }
 
-/* Restarts the primary by switching over to a replica. PostgreSQL restarts in order to become a replica, but
- * MariaDB does not, so the former primary is restarted explicitly if its process ID is unchanged. */
+/* Restarts the primary by switching over to a replica. A PostgreSQL primary restarts anyway when it becomes a
+ * replica, but a MariaDB primary does not. If the former primary still has the same process ID afterwards, it
+ * is therefore restarted explicitly. */
 static bool restart_by_switchover(struct database_run *run, const struct plan *p)
 {
         const char *former = p->group.primary;
@@ -121,8 +124,9 @@ static bool restart_replicas(struct database_run *run, const struct plan *p, con
         return true;
 }
 
-/* Restarts the replicas a second time to apply lowered limits. A replica must keep the higher limits until it
- * has replayed the new primary's change of them. */
+/* Restarts the replicas a second time, to apply lowered limits such as max_connections. The first restart
+ * could not apply them, because a replica cannot lower such a limit until the primary has done so and the
+ * replica has replayed that change. */
 static bool lower_replicas(struct database_run *run, const struct plan *p)
 {
         struct database_group now;

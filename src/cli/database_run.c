@@ -31,7 +31,9 @@ report(struct database_run *run, const char *state, const char *node, const char
                 json_t *json =
                         json_pack("{s:s, s:s, s:s?, s:s, s:s}", "operation", run->operation, "group",
                                   run->group, "node", node[0] ? node : NULL, "state", state, "text", text);
-                if (!running) /* Even a failed operation may have completed some of its steps. */
+                /* The final line always reports a change, except for 'status', because even a failed
+                 * operation may have completed some of its steps. */
+                if (!running)
                         json_object_set_new(json, "changed",
                                             json_boolean(strcmp(run->operation, "status") != 0));
                 json_dumpf(json, stdout, JSON_COMPACT);

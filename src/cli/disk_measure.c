@@ -28,15 +28,17 @@ struct disk_needs offline_disk_needs(const struct config *c)
         struct timing t = timing_derive(c->heartbeat, c->dead);
         span lease = timing_arbiter_lease(&t, config_disk_dead(c));
 
-        /* A leader that gets no responses turns to the disk after one and a half heartbeat intervals. The
-         * first disk operation must finish in the remainder of its lease. */
+        /* When the other nodes stop responding, the leader waits one and a half heartbeat intervals before it
+         * renews its lease through the disk instead. The first disk operation must therefore finish within
+         * the rest of the lease. */
         return (struct disk_needs){.dead = span_max(c->dead, config_disk_dead(c)),
                                    .first = whole_ms(span_sub(t.lease, span_us(c->heartbeat.us * 3 / 2))),
                                    .each = whole_ms(span_us(span_sub(lease, c->heartbeat).us / 2))};
 }
 
-/* Performs one write and reads all records, as haven-disk does, except that the write goes to the scratch
- * block. */
+/* Performs the disk I/O of one haven-disk operation: one write, followed by a read of all nodes' records. The
+ * write goes to a scratch block, so that it is safe in a running cluster. Stores the duration of the write in
+ * *ret_wrote. Returns 0 or a negative errno. */
 static int operate(const struct area *a, const struct disk_header *h, span *ret_wrote)
 {
         static _Alignas(DISK_BLOCK) uint8_t scratch[DISK_BLOCK], bytes[2 * DISK_RECORD], mail[DISK_MAIL];
@@ -91,8 +93,9 @@ static void print_line(const char *what, const span *of, size_t count)
                duration_readable(of[count - 1], slowest));
 }
 
-/* Checks the slowest operation against the timeouts. As a safety margin, a lease renewal must be allowed to
- * take twice as long. */
+/* Checks that the slowest measured operation fits within the configured timeouts, and suggests a longer
+ * timeout if it does not. For the repeated operations that renew the lease, the timeouts must allow twice the
+ * measured time, as a safety margin. */
 static enum cli_status judge(const struct config *c, span slowest)
 {
         struct disk_needs need = offline_disk_needs(c);

@@ -19,8 +19,8 @@ static bool has_receiver(const struct config_resource *r, const char *name)
         return false;
 }
 
-/* Prints the mirror's settings that apply to a receiver. Settings that have their default value produce no
- * text, and are skipped. */
+/* Prints those settings of the mirror that also apply on a receiver. Settings that have their default value
+ * are omitted. */
 static void print_options(const struct config_resource *r)
 {
         struct target from = {.object = (void *)r};

@@ -1,5 +1,6 @@
-/* The part of `haven files` that deals with DRBD. It lists the LVM snapshots that preserve changes that only
- * this node had (src/data/drbd/keep.c). */
+/* The part of `haven files` that deals with DRBD. Before a resynchronization overwrites changes that only
+ * this node has, haven saves them in an LVM snapshot (src/data/drbd/keep.c). This file lists those
+ * snapshots. */
 #include "cli/offline.h"
 
 #include "agent/run.h"

@@ -47,7 +47,8 @@ static size_t addresses_of(const struct config *c, int node, sa_family_t family,
         return count;
 }
 
-/* Prints the addresses of one node in one family, each after `*separator`. */
+/* Prints a node's addresses of one family as a comma-separated list. `*separator` is printed before the first
+ * address, and is then set to ", ", so that further calls continue the list. */
 static void print_node(const struct config *c, int node, sa_family_t family, bool all, const char **separator,
                        FILE *to)
 {
@@ -78,8 +79,8 @@ static void print_sets(const struct config *c, int self, const struct family *f,
         fputs(" }\n        }\n", to);
 
         fprintf(to, "        set peers%s {\n                type %s\n", f->digit, f->type);
-        /* A single-node cluster has no peers, and nft rejects an empty list, so the list is opened by its
-         * first element. */
+        /* Print "elements = {" only together with the first address. A single-node cluster has no peers, and
+         * nft rejects an empty list. */
         separator = "                elements = { ";
         for (int i = 0; i < (int)c->node_count; i++)
                 if (i != self)

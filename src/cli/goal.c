@@ -109,7 +109,8 @@ static void remember_groups(struct goal *goal, const struct view *v)
 static enum goal_state node_standby(const struct goal *goal, const struct view *v, const struct view_node *n,
                                     char *text)
 {
-        /* The status does not show the standby of an offline node. */
+        /* An offline node is shown as "offline" even if it is also in standby. After a standby command,
+         * "offline" therefore counts as success too. */
         if (!is(n->state, goal->after_command ? "standby offline" : "standby"))
                 return report_node(GOAL_PENDING, n, text);
         for (const struct view_group *g = v->group; g < v->group + v->group_count; g++) {

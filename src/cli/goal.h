@@ -17,16 +17,20 @@ enum goal_kind {
 struct goal {
         enum goal_kind kind;
         const char *group;
-        const char *node; /* for a started group, NULL means any node */
-        bool after_command; /* also wait for the moves that the command causes, and give up if an operator must act */
+        const char *node; /* the node concerned; with GOAL_GROUP_STARTED, NULL means that any node will do */
+        /* Set if the goal is the effect of a command given with --wait, rather than of `haven wait`. The wait
+         * then also covers the group moves that the command causes, and ends early if the goal is stuck. */
+        bool after_command;
         size_t moved_count;
-        char moved[GROUPS_MAX][NAME_SIZE]; /* for standby: the groups that were seen on the node */
+        /* for GOAL_NODE_STANDBY: the groups that have been seen on the node, and so must move away */
+        char moved[GROUPS_MAX][NAME_SIZE];
 };
 
 enum goal_state {
         GOAL_REACHED,
         GOAL_PENDING,
-        GOAL_STUCK,   /* will not be reached without an operator, if this state persists */
+        /* unless this state is only momentary, the goal cannot be reached without an operator's help */
+        GOAL_STUCK,
         GOAL_INVALID, /* the group or node does not exist */
 };
 

@@ -13,10 +13,12 @@
 #include <string.h>
 
 #define DEFAULT_TIMEOUT span_s(600)
-/* How long a goal must stay stuck before the wait fails. A failure is often followed by an immediate
- * recovery. */
-#define STUCK_AFTER     span_s(2)
-#define FAILBACK_WITHIN span_ms(500) /* the leader moves groups back shortly after a node comes online */
+/* How long a goal must remain in GOAL_STUCK before the wait fails. A group can look stuck for a moment after
+ * a failure, before haven recovers it. */
+#define STUCK_AFTER span_s(2)
+/* After `haven online --wait`, the goal must hold for this long, because groups start to fail back shortly
+ * after the node comes online. */
+#define FAILBACK_WITHIN span_ms(500)
 #define RETRY_MS        100
 
 struct waiter {
@@ -121,8 +123,8 @@ static bool is_decided(const struct waiter *w)
         return w->state == GOAL_INVALID || (w->state == GOAL_STUCK && command && has_lasted(w, STUCK_AFTER));
 }
 
-/* Follows the status until the outcome is known. Returns false on a timeout. However short the timeout is, a
- * running havend gets time to send one status. */
+/* Evaluates status updates until the goal is reached or cannot be reached. Returns false on a timeout. Even
+ * with a very short timeout, the function waits for the first status if havend is running. */
 static bool follow(struct waiter *w, const char *socket, span timeout)
 {
         instant end = instant_add(instant_now(), timeout),

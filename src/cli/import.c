@@ -50,8 +50,8 @@ static enum cli_status write_new(const char *path, const char *text, size_t size
         return cli_fail("cannot write %s: %s", path, strerror(good ? errno : error));
 }
 
-/* Writes the converted configuration, and then the remarks. The remarks come last so that they remain visible
- * on a terminal. */
+/* Writes the converted configuration, and then prints the converter's remarks about it on stderr. The remarks
+ * come last so that they do not scroll off the terminal. */
 static enum cli_status finish(struct import *im, const char *path)
 {
         enum cli_status status = CLI_DONE;

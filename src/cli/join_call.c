@@ -85,7 +85,9 @@ static int find(const char *where, const char *port)
         }
         for (const struct addrinfo *a = all; a && fd == -1; a = a->ai_next) {
                 int this_error = connect_to(a, &fd);
-                if (!error || this_error == -ECONNREFUSED) /* A refusal is more informative than a timeout. */
+                /* If several addresses fail, report the first error, but prefer "connection refused", which
+                 * is more informative than a timeout. */
+                if (!error || this_error == -ECONNREFUSED)
                         error = this_error;
         }
         freeaddrinfo(all);

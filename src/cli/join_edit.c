@@ -53,14 +53,16 @@ static void add_to_list(struct edit *e, const struct entry *list, const char *na
         const struct value *last = &list->value[list->value_count - 1];
         char *from = line_at(e, last->line), more[NAME_SIZE + 8];
 
-        /* Skip the text up to the setting's name, where the same word might also occur. */
+        /* If the last value is on the same line as the setting's name, search only after that name. The same
+         * word might also occur earlier on the line. */
         if (from && last->line == list->place.line) {
                 from = find_word(from, list->word);
                 from = from ? from + strlen(list->word) : NULL;
         }
         char *word = from ? find_word(from, last->text) : NULL;
         if (!word)
-                /* The list is written in an unusual way. The file is also valid without the addition. */
+                /* The value was not found, because the list is written in an unusual way. Leave the list
+                 * alone; the configuration is valid without the new node in it. */
                 return;
         char *end = word + strlen(last->text), *begin = word;
         end += *end == '"' || *end == '\'';
@@ -89,8 +91,8 @@ static void add_to_groups(struct edit *e, const struct config *c, const struct t
         }
 }
 
-/* Inserts the new section after the last node section if that is written on one line, and otherwise at the
- * end of the file. */
+/* Inserts the text `what` of the new node section. If the last existing node section is written on a single
+ * line, the text goes directly below that line. Otherwise it goes at the end of the file. */
 static void add_node(struct edit *e, const struct tree *t, const char *what)
 {
         const struct entry *last = NULL;

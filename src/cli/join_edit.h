@@ -7,7 +7,8 @@
 #include <stddef.h>
 
 /* Returns a copy of `text` with the new node added. `text` is the main file from which `c` was read; included
- * files are not changed. The node's section follows those of the other nodes, and the node is appended to
- * each group that lists all existing nodes. The caller frees the result, and must validate it. */
+ * files are not changed. The new node's section is placed after the existing node sections. The node is also
+ * added to each group whose `nodes` setting lists all existing nodes. The caller frees the result, and must
+ * validate it. */
 char *join_edit(const struct config *c, const char *text, const char *node, char *const *address,
                 size_t count);

@@ -58,9 +58,10 @@ static bool add_node(struct invitation *v, const char *name, char *const *addres
         return true;
 }
 
-/* Checks that the running arbiter is also the right one for `nodes` nodes. Nodes can be added while havend
- * runs, but a reload cannot change the arbiter, and a cluster with an odd number of nodes has none. On
- * failure, prints the reason and returns false. */
+/* Checks that growing the cluster to `nodes` nodes does not require a different arbiter (quorum tiebreaker)
+ * from the one that havend is running with. For example, a cluster with an odd number of nodes must have no
+ * arbiter. A reload can add nodes, but cannot change the arbiter. On failure, prints the reason and returns
+ * false. */
 static bool arbiter_stays(const struct invitation *v, size_t nodes)
 {
         const struct config *c = v->config;

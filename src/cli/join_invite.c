@@ -26,8 +26,8 @@
 #define LASTS      span_s(10 * 60)
 #define LASTS_MOST span_s(60 * 60)
 
-/* Answers a join request of the form "HOST ADDRESS" with the parcel or a refusal. Returns the index of the
- * admitted node, or -1. */
+/* Answers a join request `asks`, which has the form "HOST ADDRESS". Sends either the cluster key and the
+ * configuration (the parcel), or a refusal. Returns the index of the admitted node, or -1. */
 static int answer(const struct invitation *v, int fd, char *asks)
 {
         const char *host = text_clean(strsep(&asks, " "));
@@ -172,9 +172,9 @@ static enum cli_status wait_for_guest(const struct invitation *v, int fd)
         return status;
 }
 
-/* Opens the listening socket, only on this node's first address. Uses the TCP port with the number of the
- * heartbeat port, or any free port if that one is unavailable. On failure, prints the reason and returns
- * false. */
+/* Opens the listening socket, bound to this node's first address only. The TCP port has the same number as
+ * the UDP port of the heartbeats; if that port is unavailable, any free port is used. On failure, prints the
+ * reason and returns false. */
 static bool open_door(struct invitation *v)
 {
         const struct config_node *self = &v->config->node[v->self];

@@ -22,14 +22,15 @@ struct invitation {
 /* Selects the invited node from the command's arguments. `self` is this node's name. On failure, prints the
  * reason and returns false. */
 bool invite_choose(struct invitation *v, const struct arguments *a, const char *self);
-/* Returns the index of the node as which a machine with the host name `host` may join. If the machine may not
- * join, writes the reason to `why` and returns -1. */
+/* Decides whether the machine with the host name `host` may join. If so, returns the index of its node in
+ * `v->config`. Otherwise writes the reason to `why` and returns -1. */
 int invite_judge(const struct invitation *v, const char *host, char *why, size_t size);
 
 /* --- join_pack.c --- */
-/* Returns true if the cluster has ever had a leader. A new node of such a cluster does not run `haven init`,
- * but waits until the other nodes accept it. */
+/* Returns true if the cluster has ever had a leader, which means that it has already been started. A node
+ * that joins such a cluster must not run `haven init`, but waits until the other nodes accept it as a
+ * voter. */
 bool invite_cluster_runs(const struct invitation *v);
-/* Returns the encoded parcel (join_parcel.h) for `node`, which the caller frees. Returns NULL if a file
- * cannot be read or the parcel is too large. */
+/* Returns the encoded parcel (the cluster key and the configuration files; see join_parcel.h) for `node`. The
+ * caller frees it. Returns NULL if a file cannot be read or the parcel is too large. */
 uint8_t *invite_pack(const struct invitation *v, int node, size_t *ret_n);

@@ -1,6 +1,7 @@
 /* The server mode of haven-join, which runs on the inviting node. It waits for a client that knows the join
- * token (the "word"), and sends that client the parcel from its parent, `haven invite`. The parent runs as
- * root, and is called "root" below. */
+ * token (called `word` in the code). It then obtains the parcel, which holds the cluster key and the
+ * configuration, from its parent process `haven invite`, and sends it to that client. The parent runs as
+ * root, and is called "root" in function names. */
 #include "cli/join_wire.h"
 
 #include "base/ip.h"
@@ -13,7 +14,9 @@
 #include <unistd.h>
 
 #define GUESTS_MAX 16
-#define HELLO_TIME span_s(10) /* timeout from accepting a connection to receiving the whole hello */
+/* timeout from accepting a connection to receiving the client's complete first message, the hello
+ * (join_seal.h) */
+#define HELLO_TIME span_s(10)
 #define ASK_TIME   span_s(10)
 #define GIVE_TIME  span_s(60)
 #define WRITE_TIME span_s(120) /* timeout for the client to install the files and report the outcome */
@@ -108,7 +111,8 @@ static void serve(struct listener *l, struct guest *g)
         struct join_message host = {0}, given = {0};
         instant soon = instant_add(instant_now(), ASK_TIME);
 
-        /* An attacker who replays a captured hello gets an answer, but cannot encrypt the next message. */
+        /* A valid hello is not enough, because an attacker could replay a captured one. The client is
+         * authenticated only by its next message, which such an attacker cannot encrypt. */
         if (!join_answer(l->word, g->hello, answer, &keys) ||
             join_write(g->fd, answer, sizeof(answer), soon) != 0 ||
             join_wire_hear(g->fd, &keys, ASK_MAX, soon, &host) != 0) {
@@ -118,7 +122,8 @@ static void serve(struct listener *l, struct guest *g)
         l->over = host.kind != JOIN_ASKS || !ask_root(g, &host, &given);
         if (!l->over) {
                 int error = join_wire_say(g->fd, &keys, &given, instant_add(instant_now(), GIVE_TIME));
-                /* The parcel is sent only once, whether or not it arrives. */
+                /* The token is for one use only, so the invitation ends once the parcel has been sent, even
+                 * if it may not have arrived. */
                 l->over = given.kind == JOIN_PARCEL;
                 if (l->over && error)
                         join_talk_say_text(JOIN_TALK_FD, JOIN_LOST, g->from);
@@ -181,7 +186,9 @@ int join_listen(span lasts)
                         return join_talk_say_text(JOIN_TALK_FD, JOIN_LATE, "") ? EXIT_FAILURE : EXIT_SUCCESS;
                 wait(&l, p);
                 if (p[0].revents)
-                        break; /* The parent never sends anything unasked, so it has exited. */
+                        /* The parent sends only in response to a message from this process. A readable socket
+                         * therefore means that the parent has exited. */
+                        break;
                 for (int i = 0; i < GUESTS_MAX && !l.over; i++)
                         if (p[i + 2].revents)
                                 hear(&l, &l.guest[i]);

@@ -21,8 +21,8 @@ struct join_file {
 struct join_parcel {
         /* The names of the cluster, the inviting node and the new node. */
         char cluster[NAME_SIZE], from[NAME_SIZE], node[NAME_SIZE];
-        /* The cluster has had a leader, so the new node skips `haven init` and waits until the other nodes
-         * accept it. */
+        /* True if the cluster has already been started (has had a leader). The new node then skips `haven
+         * init`, and waits until the other nodes accept it as a voter. */
         bool runs;
         struct join_file key;
         size_t file_count;

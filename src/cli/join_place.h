@@ -23,8 +23,8 @@ struct places {
 /* Installs a file, and records the change in `p`. Returns 0 or a negative errno; on failure, the file is
  * unchanged. */
 int place_file(struct places *p, const char *path, const void *bytes, size_t n, unsigned mode);
-/* Moves the file at `path` to its backup name without replacing it. A missing file is not an error. Returns 0
- * or a negative errno. */
+/* Moves the file at `path` away to its backup name, and installs nothing in its place. A missing file is not
+ * an error. Returns 0 or a negative errno. */
 int place_nothing(struct places *p, const char *path);
 /* Undoes all changes that `p` records, in reverse order. */
 void places_undo(struct places *p);

@@ -18,7 +18,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define JOIN_HELLO  80 /* sizes in bytes */
+#define JOIN_HELLO  80 /* size in bytes of the hello; JOIN_ANSWER is that of the answer */
 #define JOIN_ANSWER 64
 #define JOIN_SEAL   16 /* bytes that encryption adds to a message */
 

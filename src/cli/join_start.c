@@ -12,8 +12,9 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-/* Executes haven-join in the child process. The sockets are first duplicated to higher numbers, because
- * dup2() onto the same descriptor would keep its close-on-exec flag. */
+/* Executes haven-join in the child process, with the sockets on their fixed descriptor numbers. The sockets
+ * are first duplicated to higher numbers. Otherwise, if a socket already had its target number, dup2() would
+ * do nothing and leave the close-on-exec flag set. */
 static void become(const char *program, char *const *argv, int talk, int listening)
 {
         int other = fcntl(talk, F_DUPFD, JOIN_LISTEN_FD + 1);

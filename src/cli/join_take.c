@@ -55,8 +55,8 @@ static bool say_where(const char *typed, char *text, size_t size)
         return true;
 }
 
-/* Reads the join token from the second argument, or from standard input, where other users cannot see it.
- * Returns false if the token is mistyped. */
+/* Reads the join token from the second argument or, if there is none, from standard input. The latter keeps
+ * the token out of the process list. Returns false if the token is mistyped. */
 static bool take_word(const struct arguments *a, char word[static JOIN_WORD])
 {
         char typed[128] = "";
@@ -87,7 +87,9 @@ struct taking {
         const struct join_parcel *parcel;
         struct places places;
         struct config *config;
-        bool known; /* the same key was already installed, so the persistent state belongs to this cluster */
+        /* this machine already had the same cluster key, so any persistent state here belongs to this
+         * cluster */
+        bool known;
         char why[PATH_SIZE + 160]; /* the reason for a failure; "" on success */
 };
 
@@ -143,8 +145,8 @@ static bool put_key(struct taking *t)
         return true;
 }
 
-/* Moves away any persistent state that belongs to another cluster. The votes and the alert state of that
- * cluster are meaningless in this one. */
+/* Moves the existing persistent state to a backup, unless this machine already had this cluster's key. Such
+ * state belongs to another cluster, whose votes and alert state would be meaningless in this one. */
 static bool forget_other_cluster(struct taking *t)
 {
         static const char *const names[] = {PATH_CLUSTER, "watch"};

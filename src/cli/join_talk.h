@@ -15,7 +15,8 @@
 
 enum join_talk {
         JOIN_WORD_IS, /* first message to haven-join: the join token */
-        /* Second message to the client: "HOST ADDRESS PORT", the local host name and where to connect. */
+        /* Second message to haven-join in client mode: "HOST ADDRESS PORT". HOST is the local host name, and
+         * ADDRESS and PORT say where to connect. */
         JOIN_CALL,
         JOIN_TRIED, /* from the listener: the ADDRESS of a client that did not know the token */
         /* From the listener: "HOST ADDRESS" of a client that knows the token. The answer is JOIN_PARCEL or

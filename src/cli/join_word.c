@@ -6,8 +6,9 @@
 #include <string.h>
 
 #define SYMBOLS 18
-#define PART    6  /* symbols between two hyphens */
-#define BASE    29 /* a prime, so that any wrong symbol and any swap of two symbols changes the checksum */
+#define PART    6 /* symbols between two hyphens */
+/* size of the alphabet; a prime, so that any wrong symbol and any swap of two symbols changes the checksum */
+#define BASE 29
 
 static const char alphabet[BASE + 1] = "0123456789acdefghjkmnpqrtvwxy";
 static const char taken_for[][2] = {{'o', '0'}, {'i', '1'}, {'l', '1'}, {'z', '2'},

@@ -1,9 +1,9 @@
-/* The join token (the "word"), which admits one new server to the cluster. An example is
+/* The join token (called `word` in the code), which admits one new server to the cluster. An example is
  * "k3mw9q-7xh4dn-2ytrcp".
  *
  * A token has 17 random symbols from an alphabet of 29, which gives more than 82 bits, and one check symbol
- * that detects typing errors. Of each set of similar-looking characters, the alphabet contains only one, and
- * the others are accepted as that one: O as 0, I and L as 1, Z as 2, S as 5, B as 8, and U as V. */
+ * that detects typing errors. The alphabet omits characters that look like others. If a user types one of
+ * them anyway, it is read as its look-alike: O as 0, I and L as 1, Z as 2, S as 5, B as 8, and U as V. */
 #pragma once
 
 #include <stdbool.h>

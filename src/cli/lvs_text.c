@@ -65,7 +65,8 @@ static void print_server(const json_t *server, bool there, const char *before, F
         print_checks(server, to);
 }
 
-/* Explains why a standby node has loaded a virtual service into the kernel only partly, or not at all. */
+/* A standby node normally loads the virtual services into its kernel in advance. If it has loaded this
+ * service only partly or not at all, prints the reason. */
 static void print_standing(const json_t *service, FILE *to)
 {
         if (strcmp(cli_text(service, "standing"), "self") == 0)

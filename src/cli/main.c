@@ -127,7 +127,7 @@ enum cli_status cli_flush(void)
         errno = 0;
         if (fflush(stdout) == 0 && !ferror(stdout))
                 return CLI_DONE;
-        int error = errno; /* 0 if an earlier write failed, whose cause is no longer known */
+        int error = errno; /* 0 if only an earlier write failed; the cause of that failure is unknown here */
         return cli_fail("cannot write the output%s%s", error ? ": " : "", error ? strerror(error) : "");
 }
 

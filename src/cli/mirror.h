@@ -8,7 +8,9 @@
 
 #include <limits.h>
 
-#define MIRROR_PRIMARY (-1) /* special targets, used in place of a node index */
+/* This and MIRROR_LOCAL can be passed in place of a node index, to address the mirror's current primary or
+ * this node. */
+#define MIRROR_PRIMARY (-1)
 #define MIRROR_LOCAL   (-2)
 
 /* One operation on one path. */
@@ -25,17 +27,17 @@ struct mirror_run {
 typedef void mirror_row_fn(struct mirror_run *run, const json_t *row, void *user);
 
 /* --- mirror_run.c --- */
-/* Sends a request through this node's haven-mirror to `node`, an index into `config->node`, and calls
- * `on_row` for each row of the reply. Adds the path to `request`, and consumes the reference. `silence` is
- * the timeout for each row; 0 means no timeout. On failure, returns false and stores the reason in
- * `run->error` without printing it. */
+/* Sends a request to `node`, an index into `config->node`, by way of this node's haven-mirror. The reply is a
+ * series of JSON objects ("rows"), and `on_row` is called for each. The function adds `run->path` to
+ * `request`, and consumes the reference. `silence` is the timeout for each row; 0 means no timeout. On
+ * failure, returns false and stores the reason in `run->error` without printing it. */
 bool mirror_request(struct mirror_run *run, int node, json_t *request, span silence, mirror_row_fn *on_row,
                     void *user);
 /* Prints `run->error` as the failure of `node`, and sets the exit status. */
 void mirror_report_error(struct mirror_run *run, int node);
-/* Sends `request` to every node of the group, and consumes the reference. Prints the rows, each with the
- * member "node", sorted by path: as JSON with --json, otherwise with `print`. `none` is the message for an
- * empty result. */
+/* Sends `request` to every node of the group, and consumes the reference. Adds the member "node" to each row
+ * of the replies, and prints the rows sorted by path. With --json the rows are printed as JSON, and otherwise
+ * by calling `print`. `none` is the message to print if there are no rows. */
 void mirror_print_rows(struct mirror_run *run, json_t *request,
                        void (*print)(const struct mirror_run *run, const json_t *row), const char *none);
 /* Prints a row as one line of JSON, with the members "mirror" and "changed", and with an absolute "path". */

@@ -52,7 +52,8 @@ static json_t *list_nodes(const struct mirror_run *run)
         return nodes;
 }
 
-/* Collects a row for printing later, so that a slow reader such as a pager cannot block the primary. */
+/* Appends a row of the reply to the array `user`. The rows are printed only after the whole reply has
+ * arrived, so that a slow reader of the output, such as a pager, cannot block haven-mirror on the primary. */
 static void add_row(struct mirror_run *run, const json_t *row, void *user)
 {
         json_array_append_new(user, json_deep_copy(row));

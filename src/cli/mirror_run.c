@@ -1,4 +1,4 @@
-/* Requests to haven-mirror for `haven mirror`, and the output of their rows. */
+/* Sends the requests of `haven mirror` to haven-mirror, and prints the rows (JSON objects) of the replies. */
 #include "cli/mirror.h"
 
 #include "base/ip.h"
@@ -197,7 +197,8 @@ static void absolute_path(const struct mirror_run *run, const json_t *row, char 
                 path[n - 1] = '\0';
 }
 
-/* "repaired" is a flag in the row of a file, and a count in a summary. */
+/* Returns true if the row says that a file was repaired or restored. The member "repaired" is a boolean in
+ * the row for a single file, and a count in a summary row. */
 static bool reports_change(const json_t *row)
 {
         return json_is_true(json_object_get(row, "repaired")) || cli_number(row, "repaired") > 0 ||

@@ -2,7 +2,8 @@
 #include "cli/mirror.h"
 
 #define DEFAULT_TIMEOUT span_s(300)
-/* Extra time for reaching the primary, which enforces the timeout itself. */
+/* The primary enforces the user's timeout. This process waits that much longer, to allow for the time needed
+ * to reach the primary. */
 #define MARGIN span_s(15)
 
 static void print_replica(struct mirror_run *run, const json_t *row, void *user)

@@ -14,12 +14,14 @@ struct config *offline_config(const struct arguments *a);
 /* Like offline_config(), but loads `path`. NULL selects the default file, and "-" selects standard input. */
 struct config *offline_config_at(const char *path);
 
-/* Returns a phrase that says when a group with exclusive data fails over from an unreachable node. Sets
- * *ret_by_hand if that requires `haven confirm-off`. Defined in command_check.c. */
+/* Returns a phrase for the operator that says what happens to a group with `exclusive = data` when its node
+ * becomes unreachable, for example that it fails over after fencing. Sets *ret_by_hand if the failover
+ * requires `haven confirm-off`. Defined in command_check.c. */
 const char *offline_what_frees(const struct config *c, const struct config_group *g, bool *ret_by_hand);
 
-/* Validates the ldirectord files that directors use, and prints problems on stderr. Returns false if a file
- * has an error; havend would run without that file. Defined in check_director.c. */
+/* Validates the ldirectord configuration files that directors (load balancers) refer to, and prints problems
+ * on stderr. Returns false if a file has an error. havend would still start in that case, but would ignore
+ * the file. Defined in check_director.c. */
 bool check_director_files(const struct config *c);
 /* Prints whether established connections survive a failover, for each director of the group. */
 void check_print_directors(const struct config_group *g);
@@ -46,8 +48,8 @@ void check_services(const struct config *c, int self);
 /* Warns on stderr about missing prerequisites of databases, and about systemd units that would also start
  * them. Defined in check_databases.c. */
 void check_databases(const struct config *c);
-/* Prints on stderr the settings of the group's database server that haven overrides, and those that are
- * incompatible. Defined in check_handover.c. */
+/* Prints on stderr which settings of the group's existing database server haven would override, and which are
+ * incompatible with haven. Defined in check_handover.c. */
 void check_handover(const struct config *c, const struct config_group *g, int self);
 /* Warns on stderr about the UNLOGGED tables of the server, if it is running. Defined in
  * check_postgresql.c. */
@@ -69,10 +71,11 @@ enum cli_status files_show_snapshots(const struct config_group *g, const struct 
  * records. */
 struct disk_needs {
         span dead; /* the failure timeout that applies when the disk's vote is needed */
-        /* The limit for the first operation after a node failure: the remainder of the cluster lease. */
+        /* The maximum duration of the first operation after a node failure, which must finish before the
+         * cluster lease expires. */
         span first;
-        /* The limit for each later operation. A renewal that has just missed its slot and the next renewal
-         * must both fit into the lease. */
+        /* The maximum duration of each later operation. Two consecutive operations, plus one heartbeat
+         * interval, must fit into the lease that the disk grants. */
         span each;
 };
 struct disk_needs offline_disk_needs(const struct config *c);

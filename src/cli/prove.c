@@ -71,9 +71,9 @@ static bool has_quorum(const struct play *p)
         return left > 0 && left + arbiter >= (votes + arbiter) / 2 + 1;
 }
 
-/* Returns the nodes that run an `everywhere` group, as a bit mask. Running instances stay, and missing ones
- * start in the order of the group's node list. If the number of instances is limited, starting one requires
- * quorum. */
+/* Returns the nodes that run the `everywhere` group `g`, as a bit mask. Instances on surviving nodes keep
+ * running. Further instances are started on other nodes, in the order of the group's node list. If the group
+ * limits its number of instances, a new one is started only up to that limit, and only with quorum. */
 static uint64_t instances_of(const struct play *p, uint8_t g, bool quorum)
 {
         const struct cluster_group *group = &p->settings->group[g];
@@ -85,8 +85,9 @@ static uint64_t instances_of(const struct play *p, uint8_t g, bool quorum)
         return nodes;
 }
 
-/* Determines which groups actually run. If a group runs nowhere, the groups that depend on it with `after`
- * cannot start, and those with `restart-with` stop. */
+/* Fills `c->runs` with the nodes on which each group actually runs, taking dependencies into account. If a
+ * group runs nowhere, the groups that name it in `after` cannot start, and those that name it in
+ * `restart-with` also stop where they are already running. */
 static void find_running(struct play *p, struct prove_case *c)
 {
         const struct cluster_settings *s = p->settings;
@@ -116,7 +117,8 @@ static void settle(struct play *p, struct prove_case *c)
         c->quorum = has_quorum(p);
         ask(p, &q);
         placement_compute(&q, c->group);
-        /* Keep the reason for a group's move, instead of a later round's reason for leaving it in place. */
+        /* Repeat the placement until nothing moves. A group's result is updated only if its node changes, so
+         * that the reported reason is that of its last move rather than "it stays where it is". */
         bool moved = carry_out(p, c->group);
         for (int i = 0; moved && i < TURNS_MAX; i++) {
                 placement_compute(&q, turn);

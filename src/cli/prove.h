@@ -21,8 +21,9 @@ struct prove_case {
 typedef void prove_fn(void *user, const struct prove_case *c);
 
 /* Calls `on_case` for the case without failures, then for the failure of each node, and then for each pair of
- * nodes. A pair with the same result in both orders is reported once. `settings` supplies the nodes, the
- * groups and the arbiter, which is assumed to vote. */
+ * nodes. A pair is reported only once if the order of the two failures makes no difference. `settings`
+ * supplies the nodes, the groups and the arbiter. The arbiter, if any, is assumed to give its vote to the
+ * surviving nodes. */
 void prove(const struct cluster_settings *settings, prove_fn *on_case, void *user);
 
 /* Returns true if the setting `initial-state` keeps the group from starting. */

@@ -126,7 +126,9 @@ static void describe_failure(enum cli_status status, const json_t *messages)
 
         if (!json_object_get(result, "error"))
                 result_set("error", json_string(first ? first : "the command failed; see the member 'text'"));
-        /* With "exit_status", the status is that of a user's program, or was chosen by the user. */
+        /* The member "exit_status" is present for `haven run` and `haven lock`. Their status comes from the
+         * user's program or from --conflict-exit-code, so it must not be interpreted as one of haven's own
+         * statuses. */
         if ((status == CLI_USAGE || status == CLI_NO_DAEMON) && !json_object_get(result, "exit_status"))
                 result_set("code", json_string(status == CLI_USAGE ? "usage" : "no-daemon"));
         else if (!json_object_get(result, "code"))

@@ -18,9 +18,11 @@ void result_set(const char *key, json_t *value);
 void result_changed(void);
 /* Calls result_changed() if `status` is CLI_DONE. Returns `status`. */
 enum cli_status result_changed_if_done(enum cli_status status);
-/* In a child process: sends both output streams, uncollected, to the original standard error. */
+/* Stops capturing in a child process that is about to run a user's program. Both stdout and stderr are
+ * redirected to the original stderr, so that the program's output does not mix with the JSON result. */
 void result_leave(void);
-/* Prints an intermediate object immediately. Consumes `object`. */
+/* Prints `object` at once as a line of JSON on the real stdout, ahead of the final result. Consumes
+ * `object`. */
 void result_progress(json_t *object);
 /* Writes a prompt to `usual`. While output is being captured, writes it to the real standard error
  * instead. */

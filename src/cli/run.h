@@ -1,5 +1,6 @@
-/* Declarations shared by `haven run` and `haven lock`. Both run a command only as long as this node has a
- * group or a lock. In these files, "the client" is the `haven` process that supervises the command. */
+/* Declarations shared by `haven run` and `haven lock`. Both run a user's command, and terminate it if the
+ * group stops running on this node or the lock is lost. In these files, "the client" is the `haven` process
+ * that supervises the command. */
 #pragma once
 
 #include "base/instant.h"
@@ -19,8 +20,10 @@ struct run_child {
         pid_t pid;     /* also the process group ID, unless `shares_terminal` is set */
         bool shares_terminal; /* the command shares the client's terminal, and therefore its process group */
         bool killed;
-        char cgroup[1024];   /* the cgroup that this client has created; "" if none */
-        pid_t inherited[64]; /* children that this client had before it started the command */
+        char cgroup[1024]; /* the cgroup that this client has created; "" if none */
+        /* children that the client already had before it started the command; they are not part of the
+         * command */
+        pid_t inherited[64];
         size_t inherited_count;
 };
 
@@ -31,9 +34,11 @@ struct run {
         int signals;
         span grace;
         struct run_child child;
-        instant kill_at;   /* when to send SIGKILL; INSTANT_NEVER until the group or lock is being lost */
-        bool left;         /* the command is being terminated because the group or lock is being lost */
-        instant grace_end; /* processes that outlive the command after a SIGTERM may run until then */
+        instant kill_at; /* when to send SIGKILL; INSTANT_NEVER until the group or lock is being lost */
+        bool left;       /* the command is being terminated because the group or lock is being lost */
+        /* end of the grace period that began with SIGTERM; until then, the command's children may keep
+         * running after it has exited */
+        instant grace_end;
         int conflict_status;
 };
 
@@ -76,7 +81,8 @@ int run_child_finish(struct run_child *c);
 
 /* --- run_tree.c --- */
 
-/* Makes this client the parent of the command's orphans. Call before the fork. */
+/* Makes the client a subreaper, so that it becomes the parent of any process of the command whose own parent
+ * exits (an orphan). Call before the fork. */
 void run_tree_prepare(struct run_child *c);
 /* Signals the descendants of the command that a signal to its process group does not reach. */
 void run_tree_signal(const struct run_child *c, int number);
@@ -91,8 +97,9 @@ enum run_confined { RUN_CONFINED, RUN_UNCONFINED, RUN_NO_ANSWER };
 
 /* Creates a cgroup for the command if this user may. Call before the fork. */
 void run_confine_prepare(struct run_child *c, const char *directory, const char *name);
-/* Moves the calling process into a cgroup that havend can kill. Call in the child process. With
- * RUN_UNCONFINED, `why` has the reason. */
+/* Moves the calling process into a cgroup that havend can kill. Call in the child process. Returns
+ * RUN_CONFINED on success, RUN_NO_ANSWER if havend does not respond, or RUN_UNCONFINED with the reason in
+ * `why`. */
 enum run_confined run_confine_self(const struct run_child *c, const char *directory, const char *name,
                                    char *why, size_t size);
 /* Returns true if this node has a valid cluster lease, and thus a quorum. */

@@ -25,7 +25,8 @@ static void set_environment(const char *group, const struct haven_role *role)
         else
                 setenv("HAVEN_GROUP", group, 1);
         snprintf(text, sizeof(text), "%u.%u", (unsigned)(role->token >> 32), (unsigned)role->token);
-        setenv("HAVEN_EPOCH", text, 1); /* the same format as for the processes of a group */
+        /* "TERM.N", the format that havend uses for the processes of a group */
+        setenv("HAVEN_EPOCH", text, 1);
         snprintf(text, sizeof(text), "%llu", (unsigned long long)role->token);
         setenv("HAVEN_TOKEN", text, 1);
 }
@@ -38,9 +39,9 @@ static bool is_still_held(const struct run *r)
         return now.state != HAVEN_AWAY && now.token == r->role.token;
 }
 
-/* Enters the cgroup, and returns true if the command may start. Runs in the child process. Ownership of the
- * group or lock is checked after entering the cgroup, because only from then on can havend kill the process
- * in time. */
+/* Enters the cgroup, and returns true if the command may start. Runs in the child process. The order matters:
+ * havend can kill this process only once it is in the cgroup, so only after that is it safe to check that
+ * this node still has the group or lock. */
 static bool may_start(const struct run *r, const char *directory)
 {
         const char *program = r->child.argv[0];
@@ -81,7 +82,8 @@ static bool switch_user(const struct passwd *user)
         return false;
 }
 
-/* Arranges for this process to be killed when the client dies. Changing the user cancels this request. */
+/* Arranges for this process to be killed when the client dies. The kernel clears this setting when the user
+ * ID changes, so the function must be called again afterwards. */
 static void die_with(pid_t parent)
 {
         prctl(PR_SET_PDEATHSIG, SIGKILL);
@@ -107,8 +109,8 @@ static void __attribute__((noreturn)) become(const struct run *r, const char *di
         _exit(error == ENOENT ? NOT_FOUND : CANNOT_RUN);
 }
 
-/* Returns true if the client has a terminal. Programs such as ssh and sudo prompt on the controlling
- * terminal, even if standard input is a pipe. */
+/* Returns true if the client has a terminal. The controlling terminal is checked as well as standard input,
+ * because programs such as ssh and sudo prompt there even if standard input is a pipe. */
 static bool has_terminal(void)
 {
         int fd = open("/dev/tty", O_RDONLY | O_CLOEXEC | O_NOCTTY | O_NONBLOCK);
@@ -133,7 +135,9 @@ void run_child_start(struct run *r, const char *directory)
         if (c->pid == -1)
                 cli_fail("cannot run %s: %s", c->argv[0], strerror(errno));
         else if (!c->shares_terminal)
-                setpgid(c->pid, c->pid); /* The child does the same; either process may run first. */
+                /* The child makes the same call, so that the process group exists whichever process runs
+                 * first. */
+                setpgid(c->pid, c->pid);
 }
 
 void run_child_signal(const struct run_child *c, int number)
@@ -153,8 +157,8 @@ void run_child_kill(struct run_child *c)
         run_tree_signal(c, SIGKILL);
 }
 
-/* Does not reap the process. It stays a zombie until run_child_finish(), so that its process group ID is not
- * reused. */
+/* Checks for the exit without reaping the process. It stays a zombie until run_child_finish(), so that its
+ * process group ID cannot be reused while signals may still be sent to it. */
 bool run_child_has_exited(const struct run_child *c)
 {
         siginfo_t info = {0};

@@ -1,8 +1,9 @@
 /* Keeps track of all processes of a command that `haven run` or `haven lock` starts.
  *
- * The command runs in a cgroup below havend's, so that havend can kill it even if this client is killed or
- * suspended. A client with the permission creates that cgroup itself; any other asks havend to move the command.
- * A client without a cgroup of its own cannot write cgroup.kill, so it kills the command's orphans one by one. */
+ * The command runs in a cgroup below havend's, so that havend can kill it even if the supervising `haven`
+ * process (the client) is killed or suspended. If the client has permission, it creates that cgroup itself.
+ * Otherwise it asks havend to move the command into a cgroup. In the second case the client cannot write to
+ * cgroup.kill, so it kills the command's remaining processes one by one. */
 #include "cli/run.h"
 
 #include "base/text.h"
@@ -18,7 +19,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#define ANSWER_TIMEOUT_S 10 /* includes a restart of haven-core */
+#define ANSWER_TIMEOUT_S 10 /* long enough to outlast a restart of haven-core */
 #define RETRY_US         50000
 
 static bool write_to(const char *cgroup, const char *file, const char *text)
@@ -54,7 +55,8 @@ bool run_node_has_lease(const char *directory)
                instant_before(instant_now(), until);
 }
 
-/* Leaves c->cgroup empty if havend has no cgroup, or if this user may not create one there. */
+/* Creates a cgroup for the command below havend's, and stores its path in c->cgroup. Leaves c->cgroup empty
+ * if havend has no cgroup, or if this user may not create one there. */
 void run_confine_prepare(struct run_child *c, const char *directory, const char *name)
 {
         char root[PAGE_PATH];
@@ -115,7 +117,8 @@ enum run_confined run_confine_self(const struct run_child *c, const char *direct
         }
         bool confined = json_is_true(json_object_get(answer, "ok"));
         const char *error = json_string_value(json_object_get(answer, "error"));
-        /* Only a havend that supports this request echoes the member "confine". */
+        /* A havend that supports this request includes the member "confine" in its response. Without that
+         * member, the error only means that havend is too old. */
         text_copy(
                 why, size,
                 error && json_object_get(answer, "confine")

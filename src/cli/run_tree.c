@@ -1,7 +1,7 @@
 /* Finds, signals and reaps the processes that descend from the command of `haven run` or `haven lock`.
  *
- * The client is a subreaper, so every descendant stays below it, and the exit of the last one raises SIGCHLD
- * in the client. */
+ * The supervising `haven` process (the client) is a subreaper (PR_SET_CHILD_SUBREAPER). Orphaned descendants
+ * therefore become its children instead of those of init, and it receives SIGCHLD when the last one exits. */
 #include "cli/run.h"
 
 #include "base/text.h"
@@ -37,7 +37,8 @@ static bool is_inherited(const struct run_child *c, pid_t pid)
         return false;
 }
 
-/* Appends the children of all threads of `parent`, except those that this client has inherited. */
+/* Appends the children of all threads of `parent` to `list`. Skips the children that the client already had
+ * before it started the command. */
 static void list_children(const struct run_child *c, pid_t parent, struct pids *list)
 {
         char path[320];
@@ -58,8 +59,9 @@ static void list_children(const struct run_child *c, pid_t parent, struct pids *
                 closedir(threads);
 }
 
-/* Also records the existing children, which do not belong to the command. A shell can have started children
- * before it executed this program, as in `haven lock ... > >(logger)`. */
+/* Makes the client a subreaper, and records the children that it already has, because those do not belong to
+ * the command. A shell may have started them before it executed this program, as in `haven lock ... >
+ * >(logger)`. */
 void run_tree_prepare(struct run_child *c)
 {
         struct pids children = {0};

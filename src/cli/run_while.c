@@ -57,7 +57,8 @@ static void send_signal(struct run *r, int number)
         run_child_signal(&r->child, number);
 }
 
-/* Forwards signals to the command, except those that a terminal has sent to both processes. */
+/* Forwards received signals to the command. Signals from a shared terminal, such as Ctrl-C, are not
+ * forwarded, because the command has received them too. */
 static void pass_signals(struct run *r)
 {
         struct signalfd_siginfo info;
@@ -83,8 +84,8 @@ static void see_to_it(struct run *r)
                 run_child_kill(&r->child);
 }
 
-/* Returns the time of the next check. The cluster lease can expire during the grace period, so its expiry is
- * always a deadline. */
+/* Returns the time at which the supervision loop must next wake up. This is never later than the expiry of
+ * the cluster lease, because the command must be killed then even if its grace period has not ended. */
 static instant next_look(const struct run *r)
 {
         instant due = instant_min(r->kill_at, (instant){r->role.until_us});
@@ -92,8 +93,9 @@ static instant next_look(const struct run *r)
         return instant_before(instant_now(), r->grace_end) ? instant_min(due, r->grace_end) : due;
 }
 
-/* Returns true if there is nothing more to wait for. Orphans are given the rest of the grace period, because
- * a shell exits at once on SIGTERM, while the worker that it has started may need that time. */
+/* Returns true if the command has exited and there is no need to wait for its orphans. After a SIGTERM,
+ * orphans may run until the grace period ends. For example, a shell script exits at once on SIGTERM, but a
+ * worker that it has started may need time to finish. */
 static bool is_finished(const struct run *r)
 {
         bool exited = run_child_has_exited(&r->child), has_orphans = run_tree_reap(&r->child);
@@ -133,9 +135,9 @@ static bool is_ignored(int number)
         return sigaction(number, NULL, &action) == 0 && action.sa_handler == SIG_IGN;
 }
 
-/* Blocks the signals that the client handles, and returns a signalfd for them. A signal that the caller
- * ignores, as nohup does, stays ignored. The exceptions are SIGCHLD, which delivers the exit status, and
- * SIGTERM, which asks the command to stop. */
+/* Blocks the signals that the client handles, and returns a signalfd for them. A signal that was ignored at
+ * startup, for example under nohup, stays ignored. SIGCHLD and SIGTERM are always handled, because the client
+ * needs them to collect the exit status and to stop the command. */
 static int open_signals(sigset_t *ret_before)
 {
         static const int taken[] = {SIGCHLD, SIGTERM, SIGINT, SIGHUP, SIGQUIT, SIGUSR1, SIGUSR2};

@@ -1,6 +1,6 @@
 /* Start and stop order of groups (setting `after`): a dependent group starts after the groups that it depends
- * on, and stops before them. The order only delays starts and stops, and never causes one. It applies to the
- * exclusive part of a group; warm services may run earlier and later. */
+ * on, and stops before them. The functions in this file only delay starts and stops, and never cause one. The
+ * order applies to the exclusive part of a group; warm services may run earlier and later. */
 #include "cluster/brain.h"
 #include "cluster/policies.h"
 

@@ -13,8 +13,9 @@ static bool silent_for(const struct cluster *c, uint8_t node, span silence)
 {
         const struct peer *p = &c->peer[node];
 
-        /* A peer with a different membership does not count as silent while its messages arrive. Otherwise
-         * two different configuration files could lead to two owners. */
+        /* A running peer that has no vote, or a peer that has left, counts as silent at once. A peer with a
+         * different membership does not, as long as its messages arrive. Otherwise two different
+         * configuration files could lead to two owners. */
         if (p->heard.us && (p->is.invalid_voter || p->is.left))
                 return true; /* The peer has no vote, so the arbiter cannot outvote it. */
         return span_between(p->silent_from, c->now).us >= silence.us;
@@ -42,7 +43,8 @@ bool arbiter_stands_in(const struct cluster *c, uint64_t set, span silence, bool
 static bool arbiter_needed(const struct cluster *c)
 {
         const struct timing *t = &c->timing;
-        /* A candidate's leader has already been silent for the election timeout. If the candidate waited
+        /* A voter counts as missing after it has been silent for `silence`. A candidate uses the election
+         * timeout, because its former leader has already been silent for that long. If the candidate waited
          * longer, the leases of the owners would expire. */
         span silence = c->role == ROLE_CANDIDATE ? t->election : t->arbiter_after;
         uint64_t present = 1ULL << c->settings->self;
@@ -78,9 +80,9 @@ void arbiter_watch(struct cluster *c)
         c->todo->question.ask = ARBITER_RENEW;
 }
 
-/* Returns the age of a weak arbiter's vote (rule 1). Such a vote shows only that no heartbeats arrived while
- * this node was listening. Another node may have been the leader, with a weak vote of its own, until the
- * moment at which it fell silent. */
+/* Returns the age of a weak arbiter's vote, from which a new leader computes how long it must wait before a
+ * failover (rule 1). The age is the shortest time for which any other voter has been silent. Until that voter
+ * fell silent, it may have been the leader, supported by its own weak arbiter. */
 static span weak_age(const struct cluster *c)
 {
         span age = SPAN_FOREVER;

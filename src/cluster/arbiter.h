@@ -76,29 +76,36 @@ struct arbiter_question {
          * candidate. RENEW: the term in which it is the leader. WATCH: its current term. */
         uint32_t term;
         struct version newest; /* version of the replicated state on the requester's disk */
-        /* The requester is the leader of `term` and has a lease without the arbiter's vote, so it may readmit
-         * the arbiter. */
+        /* Set if the requester is the leader of `term` and has a lease even without the arbiter's vote. Only
+         * such a request can give the vote back to an arbiter that has lost its state. */
         bool without;
-        /* The replicated state to store, or NULL if the arbiter is believed to have it already. Sent only
-         * with RENEW or `without`. The pointer is valid until the next step. */
+        /* The replicated state that the arbiter is to store, or NULL if the arbiter is believed to have it
+         * already. It is sent only with RENEW, or with a request that has `without` set. The pointer is valid
+         * until the next step. */
         const struct document *document;
-        struct arbiter_memory told; /* what the arbiter has reported to the requester so far; 0: nothing */
-        span election, dead;        /* the cluster's election timeout (E) and failure timeout (D) */
-        span promise; /* how long a renewal binds the arbiter: D, or longer for a slow arbiter */
+        /* The highest term and version that the arbiter has reported to the requester; 0: none. An arbiter
+         * whose own values are lower must have been restored from an old copy. */
+        struct arbiter_memory told;
+        span election, dead; /* the cluster's election timeout (E) and failure timeout (D) */
+        span promise;        /* how long a renewal binds the arbiter: D, or longer for a slow arbiter */
 };
 
 struct arbiter_answer {
         enum arbiter_ask ask; /* type of the request */
         uint32_t term;        /* term of the request */
         bool yes;
-        bool lost;  /* the arbiter has no state and waits to be readmitted */
-        bool older; /* it discarded its state, which was older than what it had reported */
+        bool lost; /* The arbiter has lost its state, and does not vote until a leader readmits it. */
+        /* The arbiter has discarded its state, because that state was older than what the arbiter had
+         * reported before. */
+        bool older;
         /* RENEW was refused because a vote for another node conflicts with it. No renewal can succeed in this
          * term, so the leader needs a higher one. */
         bool defeated;
         uint32_t known; /* highest term that the arbiter knows; 0: none */
         span age;       /* granted VOTE: time since the arbiter last renewed a lease or was started */
-        span left;      /* granted VOTE: how long earlier renewals may still last, if longer than D - `age` */
+        /* With a granted VOTE: how much longer the leases that the arbiter renewed earlier may last. Needed
+         * only if that is longer than the failure timeout minus `age`. */
+        span left;
         struct version stored; /* version of the replicated state that the arbiter stores */
         /* The arbiter's replicated state if it is newer than the requester's, otherwise NULL. cluster_step()
          * copies it. */

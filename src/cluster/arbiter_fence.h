@@ -29,7 +29,9 @@ struct arbiter_fence {
          * running all groups, win a fence race. */
         span head_start;
 
-        instant off_at; /* when the peer was off; valid until it is heard again; LONG_AGO: never */
+        /* When the peer was last confirmed to be off; LONG_AGO: never. Any later message from the peer
+         * cancels the confirmation. */
+        instant off_at;
         bool running;   /* the peer is being powered off */
         bool led;       /* this node was the leader when the peer fell silent */
         instant due;    /* when to power the peer off; LONG_AGO: not scheduled */

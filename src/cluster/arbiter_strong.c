@@ -167,7 +167,8 @@ void arbiter_strong_answered(struct cluster *c, const struct cluster_event *even
                 tell_silence(c, event->text);
                 return;
         }
-        /* Whatever the arbiter promised in reply to such an old request has expired. */
+        /* Ignore the reply if the request is older than the arbiter's failure timeout. Whatever the arbiter
+         * promised in that reply has expired. */
         if (span_between(event->asked, c->now).us >= arbiter_dead(c).us)
                 return;
         pacing_arbiter(c, event->asked);
@@ -179,8 +180,8 @@ void arbiter_strong_answered(struct cluster *c, const struct cluster_event *even
                 c->arbiter.stored = (struct version){0};
         if (a->known > c->state.term && c->valid)
                 term_raise(c, a->known);
-        /* A voter passes on a newer replicated state (rule 7). A leader does not adopt it, because the
-         * leader's own version is the newest of its term. */
+        /* Adopt the arbiter's replicated state if it is newer than this node's (rule 7). A leader does not
+         * adopt it, because the leader's own version is the newest of its term. */
         if (a->document && c->role != ROLE_LEADER && c->valid &&
             version_compare(a->document->version, c->state.document.version) > 0)
                 document_adopt(c, a->document, NODE_NONE);

@@ -10,18 +10,18 @@
 #include "cluster/placement.h"
 
 #define FLAPS_MAX 6   /* cap on peer.flaps, which limits the failback delay to about 30 s */
-#define SENT_MAX  256 /* send times remembered per peer; covers over 5 D at the usual rates */
+#define SENT_MAX  256 /* send times remembered per peer; normally covers over five failure timeouts */
 
 /* The record of a message that this node has sent to a peer. */
 struct sent {
         uint32_t seq;
         instant at;
-        uint32_t led_term; /* the term in which this node sent it as the leader; 0: it was not the leader */
+        uint32_t led_term; /* this node's term as the leader when it sent the message; 0: not the leader */
 };
 
 struct peer_link {
         instant heard;  /* arrival of the newest message on this link */
-        instant paced;  /* the same, as the base for measuring delays; LONG_AGO: none yet */
+        instant paced;  /* as `heard`, but used for measuring delays; LONG_AGO: none yet */
         bool they_hear; /* the peer last reported that it receives this node's messages */
         bool late;      /* the link has been reported as late */
 };
@@ -36,7 +36,7 @@ struct peer_facts {
         uint8_t feature_level;
         struct version newest, committed;
         span watchdog;
-        uint8_t disk_error; /* as in struct message */
+        uint8_t disk_error; /* errno with which the peer fails to write its state; 0: none */
         uint16_t penalty;
 };
 
@@ -52,8 +52,8 @@ struct fencing {
         bool running;      /* ACTION_FENCE is in progress */
         bool ordered;      /* an operator requested it, so no delay or limit applies */
         instant due;       /* time of the next attempt; LONG_AGO: none is scheduled */
-        uint64_t boot;     /* the peer's newest known boot when the attempt began */
-        uint64_t off_boot; /* `boot` after a success, until it is recorded in the replicated state */
+        uint64_t boot;     /* the peer's highest known boot counter when the attempt began */
+        uint64_t off_boot; /* boot confirmed off, but not in the replicated state yet; 0: none */
         instant off_at;
         uint8_t tries; /* attempts since `first_try` */
         instant first_try;
@@ -61,54 +61,54 @@ struct fencing {
         bool limit_told;
 };
 
-/* This node's view of one peer. In the comments below, "it" is the peer. */
+/* This node's view of one peer. */
 struct peer {
         /* The fields that every step reads come first, to keep them close together in memory. */
         instant heard;        /* last message that proved that the peer receives this node's messages */
         instant heard_at_all; /* last message, with or without that proof */
-        /* The start of the peer's silence: `heard_at_all`, plus the time for which this node was paused
-         * since. A weak arbiter outvotes only silent nodes. Over a one-way link, the receiving node therefore
-         * yields to the sending node, and the two never both take over. */
+        /* When the peer fell silent: `heard_at_all`, moved forward by any later pauses of this node. A weak
+         * arbiter replaces only the vote of a silent node. Over a one-way link, the receiving node therefore
+         * does not get that vote, and the two nodes never both take over. */
         instant silent_from;
         instant beat_due;      /* when the next heartbeat is due */
         instant again_due;     /* when an unanswered message is sent again */
         instant document_due;  /* when the replicated state may be sent again */
-        instant answered;      /* send time of the last message that it acknowledged in this term */
-        instant granted_until; /* no lease that this node granted to it lasts beyond this time */
-        bool up;               /* online, as last logged */
-        bool speak;            /* a message must be sent to it at the end of this step */
+        instant answered;      /* send time of the last message that the peer acknowledged in this term */
+        instant granted_until; /* no lease that this node granted to the peer lasts beyond this time */
+        bool up;               /* the peer is online, as last logged */
+        bool speak;            /* a message must be sent to the peer at the end of this step */
         bool beat;             /* that message is a heartbeat, which a leader wants acknowledged */
-        bool owes_answer;      /* its heartbeat has not been acknowledged yet */
-        bool owed_grant;       /* it has acknowledged a heartbeat and waits for its lease */
-        bool config_told;      /* its configuration differs, as last logged */
-        bool prevoted, voted;  /* it supports this node's candidacy */
-        bool paces;            /* it has reported its measured delays, which are in `pace` */
-        bool repeats;          /* as in struct pace_word */
+        bool owes_answer;      /* this node has yet to acknowledge the peer's heartbeat */
+        bool owed_grant;       /* the peer has acknowledged a heartbeat and waits for its lease */
+        bool config_told;      /* the peer's configuration differs, as last logged */
+        bool prevoted, voted;  /* the peer supports this node's candidacy */
+        bool paces;            /* the peer has reported its measured delays, which are in `pace` */
+        bool repeats;          /* the peer retransmits unanswered messages */
         struct peer_facts is;
         struct incarnation incarnation;
-        uint32_t heard_seq;   /* sequence number of its newest message */
-        uint32_t proven_seq;  /* sequence number of its newest proven message */
-        uint32_t lead_seq;    /* sequence number of its newest message as this node's leader */
-        uint32_t next_seq;    /* sequence number of the next message to it */
+        uint32_t heard_seq;   /* sequence number of the peer's newest message */
+        uint32_t proven_seq;  /* sequence number of the peer's newest proven message */
+        uint32_t lead_seq;    /* sequence number of the peer's newest message as this node's leader */
+        uint32_t next_seq;    /* sequence number of the next message to the peer */
         struct sent *sent;    /* ring buffer of SENT_MAX entries */
         span way;             /* last measured round-trip time */
-        instant config_since; /* when a change of `config_told` was first seen */
+        instant config_since; /* since when the configurations differ or match, if not logged yet */
         struct peer_link link[CLUSTER_LINKS_MAX];
 
-        instant met; /* when its current incarnation was first heard */
+        instant met; /* when the peer's current incarnation was first heard */
         instant up_since;
-        instant eased; /* when its penalty last decreased */
+        instant eased; /* when the peer's penalty for failing health checks last decreased */
         uint8_t flaps; /* recent failures; each one doubles the failback delay */
         instant flapped;
-        bool prevote_given; /* this node granted its pre-vote request for `prevote_term` */
+        bool prevote_given; /* this node granted the peer's pre-vote request for `prevote_term` */
         uint32_t prevote_term;
-        struct order_result result; /* result of its newest command */
+        struct order_result result; /* result of the newest operator command from the peer */
         struct version result_due;  /* `result` is sent once this version is committed */
         struct pace_view pace;
-        instant stood_at; /* arrival of its last report of delays; `stood` is the pause it named */
+        instant stood_at; /* arrival of the peer's last delay report, which named the pause `stood` */
         span stood;
-        span wordless;               /* how long it has been sending messages without such a report */
-        instant pace_said, pace_due; /* this node's last and next report of delays to it */
+        span wordless;               /* how long the peer has sent messages without a delay report */
+        instant pace_said, pace_due; /* times of this node's last and next delay report to the peer */
         struct fencing fencing;
 };
 
@@ -128,20 +128,20 @@ struct tenure {
         bool released; /* STOPPING: the exclusive part has stopped */
         bool unasked;  /* STOPPING: ACTION_STOP has not been issued yet */
         bool start_failed, refused;
-        bool ended;           /* `sealed` ended because the primary exited, as in struct copy */
-        bool unfit, unable;   /* as in struct message */
+        bool ended;           /* the epoch `sealed` ended because the database primary exited */
+        bool unfit, unable;   /* this node is degraded for the group; it cannot run the group at all */
         bool adopted;         /* STARTING: an earlier haven-core began the start */
-        bool goes_on;         /* with `adopted`: that start had completed */
+        bool goes_on;         /* with `adopted`: the group had already finished starting */
         instant retry;        /* STUCK: when the stop is tried again */
         const char *stop_why; /* STOPPING: the reason; NULL for a cleanup */
-        bool conflict; /* for the status only: the last attempt to start, on any node, found an address in use */
+        bool conflict; /* for the status: the last start attempt, on any node, found an address in use */
         char failure[NOTE_TEXT];    /* the cause of the last failure */
-        char lacks[160];            /* with `unfit`: the reason */
+        char lacks[160];            /* with `unfit`: why this node is degraded or cannot run the group */
         bool files;                 /* with `unfit`: files are missing */
         bool restarting;            /* the value of the last CLUSTER_EV_RESTARTING */
         bool announces_restart;     /* the restart is being reported to the other nodes */
-        struct providers providers; /* as they were when the group started */
-        bool unmanaged_on_disk;     /* see maintenance_track() */
+        struct providers providers; /* epochs of the `restart-with` groups when this group started */
+        bool unmanaged_on_disk;     /* the state file still says that haven never managed the group */
         struct migrating migration;
 };
 
@@ -149,8 +149,8 @@ struct tenure {
 struct copies {
         enum copy_state state;
         uint64_t position;
-        bool out;       /* it was seen outside the synchronous set, so its data may be marked on rejoining */
-        uint8_t former; /* the other node that last reported holding the group */
+        bool out; /* this node was seen outside the synchronous set; its data may be marked on rejoining */
+        uint8_t former;     /* the other node that last reported holding the group */
         struct epoch epoch; /* this node's epoch, to which the following fields belong */
         struct copies_promise own;
         uint64_t joining;        /* replicas that the primary may begin to wait for */
@@ -159,7 +159,7 @@ struct copies {
         struct cluster_copies said;
         instant well[CLUSTER_NODES_MAX];   /* when each replica last responded */
         instant marked[CLUSTER_NODES_MAX]; /* when each replica was last believed to have the marker */
-        uint32_t joins[CLUSTER_NODES_MAX]; /* the revision since which each has been in `joining` */
+        uint32_t joins[CLUSTER_NODES_MAX]; /* the revision of `said` in which each replica began to join */
 };
 
 /* Local state about one group that is not replicated. It is mostly used by the leader. */
@@ -167,28 +167,28 @@ struct care {
         instant forgive[CLUSTER_NODES_MAX]; /* when the failure record for each node expires */
         uint8_t refused_node;
         instant refused_until;
-        /* When a node became ready for the group, after the group had to wait for one. NEVER: the group is
-         * still waiting. LONG_AGO: it did not have to wait. */
+        /* When the first node became ready for a group that was waiting for one. NEVER: the group is still
+         * waiting. LONG_AGO: it did not have to wait. */
         instant able_since;
         uint8_t refusals;
         bool blocked_told;
-        struct epoch owed_epoch;       /* this node's epoch that waits for an unconfirmed stop (rule 29) */
+        struct epoch owed_epoch;       /* the epoch whose start waits for `ungated-wait` (rule 29) */
         instant owed_since;            /* when that wait began */
-        struct epoch foreseen;         /* the epoch of a silent owner that foresee() has evaluated */
+        struct epoch foreseen;         /* the silent owner's epoch for which early probing was considered */
         bool asked;                    /* the group would fail over to this node, and ACTION_ASK was issued */
         struct epoch ended;            /* newest epoch that ended because the primary exited */
         uint8_t ended_node;            /* the node of that primary, or the node that a lock was taken from */
         instant ended_at;              /* when the leader learned of the exit */
         uint8_t ended_times;           /* consecutive exits on that node */
-        instant maintenance_since;     /* start of maintenance.left; LONG_AGO: not set yet */
-        struct epoch failed_migration; /* the next move from this epoch is not live */
+        instant maintenance_since;     /* when the countdown of maintenance.left began; LONG_AGO: not yet */
+        struct epoch failed_migration; /* epoch of a failed migration; the next move is not live */
         instant idle_since;            /* since when a lock has been unused; LONG_AGO: it is in use */
 };
 
 /* Whether a node cannot write its state, as last logged. */
 struct disk_told {
         bool failed;
-        instant since; /* when a change of `failed` was first seen; LONG_AGO: none is pending */
+        instant since; /* since when `failed` is outdated but not logged; LONG_AGO: it is not outdated */
 };
 
 /* State of the automatic tuning of `heartbeat` and `dead` (find_speed.c). */
@@ -233,7 +233,7 @@ struct cluster {
         } writing;
         struct {
                 uint8_t error;  /* errno of the last attempt to save the state; 0: it succeeded */
-                bool relieving; /* the candidacy is against a running leader that cannot write its state */
+                bool relieving; /* this node is a candidate to replace a leader that cannot write its state */
                 instant relieve_due; /* earliest time of the next such candidacy */
                 struct disk_told told[CLUSTER_NODES_MAX];
         } memory;
@@ -248,8 +248,8 @@ struct cluster {
         uint8_t tries;
         bool prevoted, voted; /* this node's own pre-vote and vote */
         instant take_after;   /* rule 1: no group is taken from a silent node before this time */
-        /* Leader: a failover that this leader inherited, and that may be uncommitted, is not committed before
-         * this time (rule 1). */
+        /* If this leader inherited a failover that may be uncommitted, it does not commit that failover
+         * before this time, by which the leases of earlier leaders have expired (rule 1). */
         instant commit_after;
         instant elected;
         bool alone_elected; /* elected with a weak arbiter's vote, so the replicated state may be outdated */
@@ -262,27 +262,27 @@ struct cluster {
 
         instant arbiter_needed_until;
         instant arbiter_due;
-        instant arbiter_granted; /* weak: send time of the last granted request; LONG_AGO: none */
+        instant arbiter_granted; /* weak arbiter: send time of the last granted request; LONG_AGO: none */
         bool arbiter_refused;
-        span arbiter_age;             /* weak: the age of its vote (rule 1) */
-        struct {                      /* state of a strong arbiter */
+        span arbiter_age; /* weak arbiter: time since another node may last have been leader (rule 1) */
+        struct {          /* state of a strong arbiter */
                 bool prevoted, voted; /* it supports this node's candidacy */
                 instant renewed;      /* send time of the last request that renewed the lease in this term */
                 instant answered;     /* time of its last reply; LONG_AGO: never */
                 /* `vote_told`, `silent_told`: the vote or the outage has been logged. `lost`: the arbiter
                  * reports that it has no state. */
                 bool vote_told, silent_told, lost;
-                bool older;                   /* it is `lost` because it was restored from an old copy */
-                struct version stored;        /* the version that it last reported as stored */
-                enum arbiter_ask asked;       /* type of the last request */
-                uint32_t asked_term;          /* term of the last request */
+                bool older;             /* the arbiter is `lost` because it was restored from an old copy */
+                struct version stored;  /* the version that the arbiter last reported as stored */
+                enum arbiter_ask asked; /* type of the last request */
+                uint32_t asked_term;    /* term of the last request */
                 struct version asked_to_keep; /* the version that the last request carried */
         } arbiter;
 
         struct pacing pacing;
-        uint16_t penalty; /* this node's penalty */
+        uint16_t penalty; /* how much failing health checks lower this node's preference score */
         instant eased;    /* when the penalty last decreased */
-        span watchdog;    /* this node's watchdog wait; 0: not armed */
+        span watchdog;    /* how soon after a lease ends the watchdog resets this node; 0: not armed */
         bool has_storage; /* this node has been unfenced, and has not lost its access since */
 
         struct cluster_promise promise;
@@ -295,19 +295,20 @@ struct cluster {
         uint8_t order_count;
         bool order_applied;                       /* as the leader, this node has applied order[0] */
         struct version order_version;             /* order[0] is complete once this version is committed */
-        instant standby_since[CLUSTER_NODES_MAX]; /* leader: start of each `standby_left` */
+        instant standby_since[CLUSTER_NODES_MAX]; /* leader: when each `standby_left` began to run */
         instant maintenance_since;
         instant node_maintenance_since[CLUSTER_NODES_MAX];
 
-        uint8_t level_missed;          /* the unsupported feature level that was last logged */
-        struct version timing_version; /* leader: the version with the last timing step, or its first */
-        uint64_t timing_known;         /* bit i: node i has that version committed and on disk */
-        instant timing_common;         /* since when all voters have had it; NEVER: not yet */
-        instant timing_wanted;         /* since when a change has been deferred; LONG_AGO: none is */
-        instant rearrange_due;         /* when to request todo.rearrange; LONG_AGO: not needed */
-        const char *timing_objection;  /* the reason for the deferral that was last logged */
-        uint8_t timing_objector;       /* the node that caused the deferral */
-        bool abreast; /* as in struct cluster_promise: no node can have a newer replicated state */
+        uint8_t level_missed; /* the unsupported feature level that was last logged */
+        /* leader: its first version, or the last one that changed the timing */
+        struct version timing_version;
+        uint64_t timing_known;        /* bit i: node i has `timing_version` committed and on disk */
+        instant timing_common;        /* since when all voters have had `timing_version`; NEVER: not yet */
+        instant timing_wanted;        /* since when a timing or voter change is deferred; LONG_AGO: none is */
+        instant rearrange_due;        /* when to restart haven-core to renumber nodes; LONG_AGO: not needed */
+        const char *timing_objection; /* the reason for the deferral that was last logged */
+        uint8_t timing_objector;      /* the node that caused the deferral */
+        bool abreast; /* this node knows that no node can have a newer replicated state (K3) */
         bool edited;  /* this step has created a new version of the replicated state */
         bool changed; /* this step has changed something that all peers must learn at once */
         struct todo *todo;
@@ -411,10 +412,10 @@ struct timing timing_wanted(const struct cluster *c);
 /* arbiter.c */
 void arbiter_watch(struct cluster *c);
 void arbiter_answered(struct cluster *c, const struct cluster_event *event);
-/* Postpones the next request after the arbiter has granted a renewal that was sent at `asked`. */
+/* Postpones the next request to the arbiter, which has just granted a renewal that was sent at `asked`. */
 void arbiter_rests(struct cluster *c, instant asked);
-/* Returns whether a weak arbiter's vote counts now. It replaces only silent voters. With `votes` (elections
- * and commits), it also replaces voters that cannot write their state; those still support leases. */
+/* Returns whether a weak arbiter's vote counts in `set` now. It replaces only voters that have been silent
+ * for `silence`. If `votes` is set (for elections and commits), it also replaces voters that cannot write. */
 bool arbiter_stands_in(const struct cluster *c, uint64_t set, span silence, bool votes);
 
 /* arbiter_strong.c */
@@ -435,9 +436,9 @@ void election_heard(struct cluster *c, uint8_t from, const struct message *m);
 void step_down(struct cluster *c, const char *why);
 void stand_again(struct cluster *c, const char *why);
 void term_raise(struct cluster *c, uint32_t term);
-/* Delays failovers until the leases supported by a voter with a vote of this `age` have expired (rule 1). */
+/* Delays failovers until all leases have expired that a voter supported `age` ago or earlier (rule 1). */
 void raise_take_after(struct cluster *c, span age);
-/* As raise_take_after(), for leases that are known to last at most `left` longer. */
+/* Delays failovers by `left` plus the clock drift, for earlier leases that last at most `left` longer. */
 void raise_take_after_left(struct cluster *c, span left);
 instant election_due(const struct cluster *c);
 
@@ -452,7 +453,7 @@ instant leases_over(const struct cluster *c, uint8_t node);
 span grant_length(const struct cluster *c, instant now);
 /* Returns when this leader's lease would end if only the acknowledgments of nodes counted. */
 instant lease_without_arbiter(const struct cluster *c);
-/* Shortens the leader's lease to what the new voters support, because they do not wait for a longer one. */
+/* After a change of voters, cuts the leader's lease to the time for which the new voters support it. */
 void leader_by_new_voters(struct cluster *c);
 
 /* govern.c */
@@ -460,7 +461,7 @@ void govern(struct cluster *c);
 uint64_t boot_of(const struct cluster *c, uint8_t node);
 /* govern_members.c */
 void govern_members(struct cluster *c);
-/* Raises the feature level to `level` if necessary. False: a node is offline or does not support that level. */
+/* Tries to raise the feature level to `level`. Returns false if a node is offline or does not support it. */
 bool govern_require_level(struct cluster *c, uint8_t level);
 /* Begins a new version of the replicated state, at most once per step, and returns it (govern.c). */
 struct document *document_edit(struct cluster *c);
@@ -473,7 +474,8 @@ const struct hold *hold_of(const struct cluster *c, uint8_t node, uint8_t group)
 struct hold hold_on(const struct cluster *c, uint8_t node, uint8_t group);
 struct hold tenure_hold(const struct cluster *c, uint8_t group);
 struct epoch next_epoch(struct cluster *c);
-/* Returns the group's entry in the replicated state, adding it if necessary. NULL: it cannot be added. */
+/* Returns the group's entry in the replicated state, adding it if necessary, or NULL if it cannot be
+ * added. */
 const struct assignment *govern_known(struct cluster *c, uint8_t g);
 /* Updates the group's debts, failures and moves. Returns false if it must not be placed in this step. */
 bool govern_tend(struct cluster *c, uint8_t g, const struct assignment *a);
@@ -503,7 +505,8 @@ instant copies_due(const struct cluster *c);
 /* copies_govern.c */
 /* Returns whether all members support replicated data. Until then, no group with such data starts. */
 bool copies_in_force(const struct cluster *c);
-/* Returns the node's eligibility as far as its copy of the data is concerned; PLACE_FIT: no objection. */
+/* Returns PLACE_FIT if the node's copy of the data allows it to be the primary, and otherwise the
+ * obstacle. */
 enum place copies_place(const struct cluster *c, uint8_t g, const struct assignment *a, uint8_t node);
 void copies_govern(struct cluster *c);
 void copies_doubt(struct cluster *c);
@@ -554,8 +557,7 @@ const struct cluster_group *waits_for(const struct cluster *c, uint8_t g);
 /* Returns whether a dependent of `g` is still held on this node or, unless `here`, on any online node. */
 bool dependents_hold(const struct cluster *c, uint8_t g, bool here);
 
-/* Returns whether dependents need this node's instance of the `everywhere` group `g`, not just any
- * instance. */
+/* Returns whether dependents on this node need the local instance of the `everywhere` group `g`. */
 bool after_uses_local(const struct cluster *c, uint8_t g);
 
 /* everywhere.c */
@@ -576,7 +578,7 @@ void fencing_settle(struct cluster *c);
 bool waits_for_storage(const struct cluster *c, uint8_t g);
 void fencing_distrust(struct cluster *c);
 void fencing_distrust_former(struct cluster *c, uint64_t nodes);
-/* As fencing_distrust(), for versions that this leader commits with a weak arbiter's vote. */
+/* Records debts for silent nodes after this leader has committed a version with a weak arbiter's vote. */
 void fencing_doubt(struct cluster *c);
 /* Returns whether a voter that missed the last commit might also start this group's exclusive data. */
 bool fencing_in_doubt(const struct cluster *c, uint8_t g);
@@ -584,7 +586,7 @@ void fencing_ended(struct cluster *c, const struct cluster_event *event);
 enum order_error fencing_order(struct cluster *c, const struct order *o);
 /* Returns whether the node is confirmed to be off, and no later boot of it is known. */
 bool fenced(const struct cluster *c, uint8_t node);
-/* Returns the proof, as text, that a former owner has stopped without reporting it, or NULL. */
+/* Returns a phrase that says why the former owner has certainly stopped (fencing or watchdog), or NULL. */
 const char *debt_settled(const struct cluster *c, const struct debt *d);
 /* Advice for a node that is online but cannot confirm a stop, because it does not know the group. */
 #define UNNAMED_ADVICE "add the group to that node's configuration and run 'haven reload' there"
@@ -602,7 +604,7 @@ void membership_govern(struct cluster *c);
 void membership_found(struct cluster *c);
 /* Adopts `d` if it lists this node. For a node that has no replicated state yet. */
 void membership_join(struct cluster *c, const struct document *d, uint8_t from);
-/* Returns whether `d` lists this node, under any index. self_arranged() checks the index. */
+/* Returns whether `d` lists this node under any index. self_arranged() also requires the right index. */
 bool names_us(const struct cluster *c, const struct document *d);
 bool self_arranged(const struct cluster *c, const struct document *d);
 void membership_settle(struct cluster *c);
@@ -610,16 +612,16 @@ void membership_settle(struct cluster *c);
 /* memory.c */
 /* Returns whether the node is reachable and reports that it cannot write its state. */
 bool cannot_write(const struct cluster *c, uint8_t node);
-/* As cannot_write(), but only if this node has saved all that the peer knows, so the peer would vote for
- * it. */
+/* Returns whether the peer cannot write its state and has no newer version than this node has saved. The peer
+ * would then vote for this node if it could, so an arbiter may vote in its place. */
 bool forgoes_vote(const struct cluster *c, uint8_t node);
 void memory_saved(struct cluster *c, uint32_t serial);
 void memory_failed(struct cluster *c, uint8_t error);
 /* Returns when this node may try to replace a leader that cannot write its state, or INSTANT_NEVER. */
 instant relieve_due(const struct cluster *c);
 void relieve_begin(struct cluster *c);
-/* Returns whether the new term must be kept from the peers: it would depose a running leader, and this node's
- * own vote is not on disk yet (rule 33). */
+/* Returns whether this candidate must not announce its new term yet. The term would depose a running leader,
+ * so the candidate first saves its own vote, which shows that its disk works (rule 33). */
 bool term_is_unsaid(const struct cluster *c);
 void memory_settle(struct cluster *c);
 
@@ -634,14 +636,16 @@ void tenure_event(struct cluster *c, const struct cluster_event *event);
 void tenure_adopt(struct cluster *c);
 void tenure_start(struct cluster *c, uint8_t g, struct epoch epoch);
 void tenure_stop(struct cluster *c, uint8_t g, const char *why);
-/* Returns whether `g` must wait for dependents that leave this node with it or restart with it. */
+/* Returns whether `g` must delay its stop for dependents that leave this node too, or that restart with
+ * `g`. */
 bool tenure_dependents_go_too(const struct cluster *c, uint8_t g);
-/* Seals an assigned epoch that is no longer wanted here, without starting it (rule 12). */
+/* Gives up an assignment that this node no longer wants, by sealing its epoch without starting it (rule
+ * 12). */
 void tenure_forgo(struct cluster *c, uint8_t g);
 /* Refuses a single-owner assignment of a group that is configured here to run everywhere. */
 void tenure_decline(struct cluster *c, uint8_t g);
-/* Seals the epochs that this node is asked to release but does not hold, so that it reports them (rule
- * 17). */
+/* Seals the epochs that this node is asked to release but does not hold, so that its messages report them as
+ * released (rule 17). */
 void tenure_seal_unheld(struct cluster *c, uint8_t g, const struct assignment *a);
 /* Retries the stop of a group in HOLD_STUCK when the retry is due. */
 void tenure_stop_again(struct cluster *c, uint8_t g);
@@ -667,8 +671,8 @@ enum group_state maintenance_status(const struct cluster *c, uint8_t g, enum gro
 
 /* unnamed.c */
 void unnamed_keep(struct cluster *c, const struct cluster_tenure *t);
-/* If the group is configured again after its removal, resets `t` to its sealed epoch. Otherwise does
- * nothing. */
+/* Restores in `t` the sealed epoch of a group that was removed and is now configured again, if there is
+ * one. */
 void unnamed_resume(struct cluster *c, uint32_t group, struct tenure *t);
 bool unnamed_runs(const struct cluster *c);
 void unnamed_promise(const struct cluster *c, struct cluster_promise *p);

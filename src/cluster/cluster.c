@@ -121,14 +121,16 @@ void note(struct cluster *c, enum note_kind kind, enum code code, const char *su
         va_list args;
 
         if (todo->note_count == TODO_NOTES_MAX)
-                /* Drop the excess events. The first events of a step are the ones that name the cause. */
+                /* Drop further log entries. The first entries of a step are the ones that name the cause. */
                 return;
         struct note *n = &todo->note[todo->note_count++];
         n->kind = kind;
         n->code = code;
         n->epoch = (struct epoch){0};
         text_copy(n->subject, sizeof(n->subject), subject);
-        if (subject[0] == LOCK_MARK) /* Locks change hands often, and haven-core logs their holders itself. */
+        /* Lock events are only traced, because locks change hands often and haven-core logs their holders
+         * itself. */
+        if (subject[0] == LOCK_MARK)
                 n->kind = NOTE_TRACE;
         va_start(args, format);
         vsnprintf(whole, sizeof(whole), format, args);
@@ -312,7 +314,9 @@ void cluster_init(struct cluster *c, const struct cluster_settings *settings,
         c->leader_heard = start->now;
         c->promise = start->promise;
         if (start->promise.leading)
-                c->promise.last_answer = start->now; /* It was the leader until an unknown time (rule 5). */
+                /* The previous haven-core was the leader until an unknown time, so assume the latest possible
+                 * one (rule 5). */
+                c->promise.last_answer = start->now;
         c->next_order = 1;
         memset(c->sent, 0, settings->node_count * sizeof(c->sent[0]));
         for (uint8_t i = 0; i < CLUSTER_NODES_MAX; i++) {
@@ -325,8 +329,8 @@ void cluster_init(struct cluster *c, const struct cluster_settings *settings,
                 group_begin(c, g, (struct tenure){0});
         begin(c, start->now, todo);
         election_resume_term(c, start->promise.term);
-        /* If the previous haven-core was the leader, start an election at once. No other node has a reason to
-         * replace this one. */
+        /* If the previous haven-core was the leader, start an election at once, so that this node regains the
+         * leadership. A restart of haven-core is no reason to change the leader. */
         if (start->promise.leading && c->valid && start->promise.term == c->state.term)
                 c->campaign_due = start->now;
         else /* Stagger by node index, or nodes that start together would all be candidates at once. */
@@ -356,7 +360,8 @@ static void notice_pause(struct cluster *c)
          * that this node was not listening, so the gap does not count as silence of the peers. */
         span missed = gap.us > 2 * c->timing.heartbeat.us ? gap : SPAN_ZERO;
         if (timing_asks(&c->timing) && c->pacing.stood_at.us == c->now.us)
-                /* Here `dead` may be shorter than two heartbeat intervals, so shorter pauses matter too. */
+                /* With retransmission enabled, `dead` may be shorter than two heartbeat intervals. Also
+                 * discount a shorter pause that pacing_wake() has just measured. */
                 missed = span_max(missed, c->pacing.stood);
         if (missed.us)
                 for (uint8_t i = 0; i < c->settings->node_count; i++)
@@ -374,8 +379,8 @@ void cluster_step(struct cluster *c, const struct cluster_event *event, struct t
         begin(c, event->now, ret_todo);
         pacing_wake(c);
         if (event->kind == CLUSTER_EV_COPY) {
-                /* A duplicate shows only that its link works, which has no consequences before the next
-                 * deadline. */
+                /* A duplicate shows only that its link works. That requires no action before the next
+                 * deadline, so the rest of the step is skipped. */
                 hear_copy(c, event->from, event->link);
                 return;
         }

@@ -40,9 +40,10 @@
 
 #define CLUSTER_NODES_MAX  DOCUMENT_NODES_MAX
 #define CLUSTER_GROUPS_MAX DOCUMENT_GROUPS_MAX
-#define CLUSTER_LOCKS_MAX  32 /* at the same time; locks also count toward CLUSTER_GROUPS_MAX */
-#define CLUSTER_LINKS_MAX  8
-#define CLUSTER_NAME       32
+/* Maximum number of locks that exist at the same time. Locks also count toward CLUSTER_GROUPS_MAX. */
+#define CLUSTER_LOCKS_MAX 32
+#define CLUSTER_LINKS_MAX 8
+#define CLUSTER_NAME      32
 
 enum cluster_failback { FAILBACK_AT_ONCE, FAILBACK_NEVER, FAILBACK_LATER };
 
@@ -71,11 +72,14 @@ struct cluster_group {
         bool data;           /* the group has exclusive data, so rules 14 and 15 apply */
         bool accept_split;   /* setting `accept-split`: the operator accepts the risk of split brain */
         bool everywhere;     /* runs on all of its nodes at once, without a lease (everywhere.c) */
-        bool follows;        /* its `with` names another group, whose node list and failback apply */
-        bool lock;           /* a lock, which is in no configuration file (lock.c) */
-        uint16_t load;       /* how much of a node's capacity the group uses */
-        int16_t priority;    /* groups with a higher priority are placed first */
-        /* Each of the group's nodes has a copy of its data (copies.c). Excludes `data` and `everywhere`. */
+        /* The group's `with` setting names another group. That group's node list and failback setting apply
+         * to both. */
+        bool follows;
+        bool lock;        /* a lock, which is in no configuration file (lock.c) */
+        uint16_t load;    /* how much of a node's capacity the group uses */
+        int16_t priority; /* groups with a higher priority are placed first */
+        /* Each of the group's nodes has a copy of its data (copies.c). Such a group cannot also have `data`
+         * or `everywhere` set. */
         bool copies;
         uint8_t copies_max;      /* maximum number of synchronous replicas; 0: no limit */
         char copies_unit[16];    /* unit of replication positions, such as "bytes"; may be empty */
@@ -88,7 +92,9 @@ struct cluster_group {
         bool fences_after_stop_failure;
         uint8_t instances; /* with `everywhere`: maximum number of nodes (instances.c); 0: no limit */
         /* The remaining fields are masks of group indices. `with` and `apart` are symmetric. */
-        uint64_t with;  /* the groups on the same node, perhaps including this one; never `everywhere` ones */
+        /* Groups that must run on the same node as this group. The mask may include this group, but never
+         * includes a group that runs everywhere. */
+        uint64_t with;
         uint64_t apart; /* groups that never run on the same node as this group */
         uint64_t after; /* groups that start before this group and stop after it */
         /* Groups that run everywhere and that this group needs. This group avoids the nodes on which any of
@@ -112,12 +118,14 @@ struct cluster_settings {
         uint64_t initial_standby; /* bit i: node i is in standby when the leader first records it */
         uint8_t link_count;
         struct timing timing;
-        /* With automatic tuning of `heartbeat` and `dead` (pace.h), the length of a measurement round,
-         * normally PACE_ROUND; `timing` then holds the initial values. 0: no tuning, and `timing` applies. */
+        /* Length of one measurement round for the automatic tuning of `heartbeat` and `dead` (pace.h),
+         * normally PACE_ROUND. With tuning, `timing` holds only the initial values. 0 turns the tuning off,
+         * so that `timing` applies unchanged. */
         span pace_round;
         span pace_least; /* lower limit for `dead` with automatic tuning */
-        /* The configuration file sets no timing. The timing is then tuned only if the cluster was created
-         * with such a file, and only while all nodes take part in the tuning. */
+        /* Set if the configuration file says nothing about the timing. The timing is then tuned automatically
+         * only under two conditions: the cluster was created with such a file, and all voters run a release
+         * that supports the tuning. */
         bool pace_unasked;
         span warn; /* a link that is silent for this long is reported as late */
         /* How long after the end of its lease a former owner might still answer for a virtual IP, if it has
@@ -128,15 +136,20 @@ struct cluster_settings {
          * if this node creates the cluster. */
         uint32_t members;
         uint64_t config;
-        uint8_t feature_level;        /* 0: that of this release; the simulator sets it to mix releases */
-        enum cluster_arbiter arbiter; /* has a vote only while the number of voters is even */
-        bool arbiter_forgets;         /* a strong arbiter that does not store the replicated state (fence) */
-        uint32_t arbiter_id;          /* digest that identifies the arbiter */
-        span arbiter_dead;            /* a strong arbiter's own, longer failure timeout (disk); 0: none */
-        uint64_t vacant;              /* bit i: index i belongs to no node in the configuration file */
-        uint64_t fenceable;           /* bit i: a fence device can power off node i */
-        uint64_t unfencing;           /* bit i: node i must be unfenced before it uses exclusive data */
-        span fence_delay[CLUSTER_NODES_MAX]; /* with a weak arbiter: the delay that decides a fence race */
+        /* Highest feature level that this node supports; 0: the level of this release. The simulator sets it
+         * to imitate other releases. */
+        uint8_t feature_level;
+        /* The type of the arbiter, which has a vote only while the number of voters is even. */
+        enum cluster_arbiter arbiter;
+        bool arbiter_forgets; /* a strong arbiter that does not store the replicated state (fence) */
+        uint32_t arbiter_id;  /* digest that identifies the arbiter */
+        span arbiter_dead;    /* a strong arbiter's own, longer failure timeout (disk); 0: none */
+        uint64_t vacant;      /* bit i: index i belongs to no node in the configuration file */
+        uint64_t fenceable;   /* bit i: a fence device can power off node i */
+        uint64_t unfencing;   /* bit i: node i must be unfenced before it uses exclusive data */
+        /* For each node, the unit of the delay before it is fenced. With a weak arbiter, the nodes wait for
+         * different multiples of this delay, so that they do not power each other off at the same time. */
+        span fence_delay[CLUSTER_NODES_MAX];
         uint8_t group_count;
         struct cluster_group group[CLUSTER_GROUPS_MAX];
 };
@@ -155,8 +168,11 @@ struct cluster_tenure {
         enum hold_state hold;
         struct epoch epoch;
         struct epoch sealed;
-        struct copies_promise copies; /* belongs to `epoch`; zero without replicated data */
-        bool goes_on;            /* HOLD_STARTING, but the group had started under the previous haven-core */
+        /* The owner's replication state in `epoch`. All zero for a group without replicated data. */
+        struct copies_promise copies;
+        /* Set if `hold` is HOLD_STARTING only because a new haven-core is adopting the group, which had
+         * already started under the previous haven-core. */
+        bool goes_on;
         char lock[CLUSTER_NAME]; /* the lock's name, with LOCK_MARK; "" for a group */
 };
 
@@ -167,7 +183,7 @@ struct cluster_promise {
         instant last_answer; /* when this node last acknowledged a leader, was the leader, or started */
         bool leading;
         instant lease_end;
-        bool detached;  /* rule 39: what is held needs no lease */
+        bool detached;  /* the node's groups need no lease (rule 39) */
         uint64_t heard; /* bit i: a message from node i has arrived since the supervisor started */
         /* This node knows that its replicated state is the newest: no other node can have continued without
          * it (K3). */
@@ -176,7 +192,7 @@ struct cluster_promise {
         struct cluster_tenure tenure[CLUSTER_GROUPS_MAX];
 };
 
-/* When the supervisor and the kernel must end what is held. */
+/* Returns the time at which the supervisor and the kernel must stop the node's resources. */
 static inline instant cluster_promise_deadline(const struct cluster_promise *p)
 {
         return p->detached ? INSTANT_NEVER : p->lease_end;
@@ -222,8 +238,9 @@ enum cluster_event_kind {
         CLUSTER_EV_STOPPED,
         CLUSTER_EV_STOP_FAILED,
         CLUSTER_EV_FAILED, /* the running group has failed and cannot be recovered on this node */
-        /* `yes`: this node is eligible for the group. Otherwise the node is degraded, so that other nodes are
-         * preferred, or it is `unable` to run the group. */
+        /* Reports this node's eligibility for the group. If `yes` is set, the node is eligible. Otherwise
+         * `unable` decides: if it is set, the node cannot run the group at all; if not, the node is only
+         * degraded, and other nodes are preferred. */
         CLUSTER_EV_FIT,
         CLUSTER_EV_RESTARTING, /* `yes`: this node is restarting resources of the started group */
         /* An ACTION_MIGRATE_* has ended, and `yes` means success. After a failure on the source, the resource
@@ -231,14 +248,18 @@ enum cluster_event_kind {
         CLUSTER_EV_MIGRATED,
         /* On the source of a live migration: the resource may be gone, and must not be restarted here. */
         CLUSTER_EV_MIGRATION_LOST,
-        CLUSTER_EV_ARBITER,  /* the reply to todo.question */
-        CLUSTER_EV_ORDER,    /* a command from an operator on this node */
-        CLUSTER_EV_LEAVE,    /* havend is stopping: hand over all groups, then exit */
-        CLUSTER_EV_DETACH,   /* end, and leave the groups running (detach.h) */
-        CLUSTER_EV_FENCED,   /* ACTION_FENCE has ended; `yes`: a status query confirmed that `node` is off */
-        CLUSTER_EV_PENALTY,  /* `penalty`: how much this node's score is lowered for all groups */
-        CLUSTER_EV_WATCHDOG, /* `wait`: as `watchdog` in struct message; 0: the watchdog is not armed */
-        CLUSTER_EV_STORAGE,  /* `yes`: this node has access to the storage that fencing protects */
+        CLUSTER_EV_ARBITER, /* the reply to todo.question */
+        CLUSTER_EV_ORDER,   /* a command from an operator on this node */
+        CLUSTER_EV_LEAVE,   /* havend is stopping: hand over all groups, then exit */
+        CLUSTER_EV_DETACH,  /* exit, and leave the groups running (detach.h) */
+        CLUSTER_EV_FENCED,  /* ACTION_FENCE has ended; `yes`: a status query confirmed that `node` is off */
+        /* `penalty` is the new amount by which failing health checks lower this node's preference score for
+         * all groups. */
+        CLUSTER_EV_PENALTY,
+        /* `wait` is the time after the end of a lease within which the watchdog resets this node; 0: the
+         * watchdog is not armed. */
+        CLUSTER_EV_WATCHDOG,
+        CLUSTER_EV_STORAGE, /* `yes`: this node has access to the storage that fencing protects */
         /* The next three events concern groups with replicated data. */
         CLUSTER_EV_COPY_STATE, /* `copy`, `position`: the state of this node's copy of the data */
         /* `seen`, `epoch`: a report from the primary on this node, sent after each change and once a
@@ -256,8 +277,10 @@ enum cluster_event_kind {
 /* The state of the replicas, as reported by the primary on this node. The masks have one bit per node, and
  * never include this node. */
 struct copies_seen {
-        uint32_t revision; /* of the struct cluster_copies that the engine had applied at the time */
-        uint64_t waits;    /* replicas that had to confirm each write at that time */
+        /* The `revision` of the instructions (struct cluster_copies) that the engine had applied when it made
+         * this report. */
+        uint32_t revision;
+        uint64_t waits; /* replicas that had to confirm each write at that time */
         /* The replicas in `waits` that have confirmed everything that the primary had when it began to wait
          * for them. */
         uint64_t complete;
@@ -265,7 +288,8 @@ struct copies_seen {
         uint64_t answers;
 };
 
-/* An input for cluster_step(). Names in capitals are the CLUSTER_EV_* types that use the field. */
+/* An input for cluster_step(). In the comments below, a name in capitals is an event type (CLUSTER_EV_*) that
+ * uses the field. */
 struct cluster_event {
         enum cluster_event_kind kind;
         instant now; /* read from the clock after the reported event happened (rule 19) */
@@ -275,12 +299,16 @@ struct cluster_event {
         uint32_t serial;
         uint8_t error; /* UNSAVED: errno */
         uint8_t group; /* index into settings.group */
-        uint32_t lock; /* for a lock: text_id() of its name with LOCK_MARK, used instead of `group`; else 0 */
+        /* If the event concerns a lock, this is text_id() of the lock's name, including LOCK_MARK, and
+         * `group` is ignored. Otherwise 0. */
+        uint32_t lock;
         struct epoch epoch;
-        bool yes;      /* FIT, FENCED, ARBITER (weak), and others as described above */
-        bool unable;   /* FIT without `yes`: a carrier, an interface or the node's own address is missing */
-        bool files;    /* FIT without `yes`: the node lacks files that it needs first */
-        instant asked; /* ARBITER: read before any part of the request was sent (rules 21 and 24) */
+        bool yes;    /* FIT, FENCED, ARBITER (weak), and others as described above */
+        bool unable; /* FIT without `yes`: a carrier, an interface or the node's own address is missing */
+        bool files;  /* FIT without `yes`: the node lacks files that it needs first */
+        /* ARBITER: the time of the request, read from the clock before any part of the request was sent
+         * (rules 21 and 24). */
+        instant asked;
         /* ARBITER (strong): the reply, or NULL if none arrived, in which case `text` gives the reason. */
         const struct arbiter_answer *arbiter;
         struct order order;
@@ -301,13 +329,15 @@ enum cluster_action_kind {
         ACTION_ANNOUNCE,
         ACTION_ASK,         /* probe whether another host uses the group's addresses, ahead of a failover */
         ACTION_ASK_NO_MORE, /* cancel ACTION_ASK, because the owner is responding again */
-        /* Hold the group, and check that the resource could run on this node. `node` is the source. */
+        /* Prepare this node as the target of a live migration: mark the group as held, and check that the
+         * resource could run here. `node` is the source. */
         ACTION_MIGRATE_PREPARE,
         ACTION_MIGRATE_TO,
         ACTION_MIGRATE_ABORT, /* abort ACTION_MIGRATE_TO, even if an earlier haven-core began it */
         ACTION_MIGRATE_FROM,
-        ACTION_STOP_LATER, /* the release of the group has begun, but nothing stops before ACTION_STOP */
-        ACTION_FENCE       /* power off `node` and verify it; the result is CLUSTER_EV_FENCED */
+        /* Mark the group as being released, but stop none of its resources until ACTION_STOP follows. */
+        ACTION_STOP_LATER,
+        ACTION_FENCE /* power off `node` and verify it; the result is CLUSTER_EV_FENCED */
 };
 
 struct cluster_action {
@@ -446,7 +476,7 @@ enum group_state {
         GROUP_STOPPED,
         GROUP_FAILED,
         GROUP_BLOCKED,
-        GROUP_UNKNOWN /* on a detached node */
+        GROUP_UNKNOWN /* the group might be running on a detached node */
 };
 const char *node_state_name(enum node_state s);
 const char *link_state_name(enum link_state s);
@@ -499,19 +529,21 @@ struct cluster_copies {
          * from a backup (K8). */
         struct version version;
         bool mark; /* this node is in the synchronous set, and its data may receive the marker (K7) */
-        enum copies_begin begin; /* the data with which a primary on this node starts */
+        enum copies_begin begin; /* Which data the first primary starts with, if it runs on this node. */
         /* The node to replicate from. NODE_NONE: none, as is always the case while this node holds the
          * group. */
         uint8_t follow;
-        /* For a primary on this node. From its first write on, the primary acknowledges a write only after
-         * every node in `wait` has confirmed it (K4). The exception is the nodes in `may_join`, a subset of
-         * `wait`: the primary begins to wait for such a node once the node has nearly caught up. It then
-         * keeps waiting until the node is no longer in `wait`, and never drops a replica on its own (K1,
-         * K2). */
+        /* These two masks apply to a primary on this node. From its first write on, the primary acknowledges
+         * a write only after every node in `wait` has confirmed it (K4).
+         *
+         * `may_join` is the subset of `wait` that is still catching up. The primary begins to wait for such a
+         * node only when the node has nearly caught up. Once the primary waits for a node, it keeps waiting
+         * until the node is removed from `wait`. It never drops a replica on its own (K1, K2). */
         uint64_t wait;
         uint64_t may_join;
-        bool strict;           /* without a synchronous replica, the primary acknowledges nothing (K11) */
-        uint64_t asynchronous; /* the asynchronous nodes that have left `current` (K9) */
+        bool strict; /* without a synchronous replica, the primary acknowledges nothing (K11) */
+        /* Nodes that are configured as asynchronous replicas and are not in `current` (K9). */
+        uint64_t asynchronous;
 };
 struct cluster_copies cluster_copies(const struct cluster *c, uint8_t group);
 /* Returns what the node last reported about its copy of the data. For this node, returns the current
@@ -539,7 +571,7 @@ struct cluster_pace {
         bool chosen; /* false: the timing is not tuned, and the other fields are meaningless */
         span least;
         span needs;   /* the shortest `dead` that the measured delays allow */
-        span without; /* the same, if the worst source of delay were removed */
+        span without; /* the same as `needs`, if the worst source of delay were removed */
         uint8_t at;   /* the node that measured the worst delay */
         struct pace_view worst;
 };
@@ -562,7 +594,8 @@ struct cluster_sight {
 struct cluster_sight cluster_sight(const struct cluster *c, uint8_t node);
 enum fence_state { FENCE_NONE, FENCE_RUNNING, FENCE_OFF /* confirmed off, and not back yet */ };
 enum fence_state cluster_fence(const struct cluster *c, uint8_t node);
-/* Returns the node's watchdog wait as recorded in the replicated state, or 0 if its watchdog is not armed. */
+/* Returns the time after the end of the node's lease within which its watchdog resets it, as recorded in the
+ * replicated state. Returns 0 if the node's watchdog is not armed. */
 span cluster_watchdog(const struct cluster *c, uint8_t node);
 bool cluster_config_differs(const struct cluster *c, uint8_t node);
 /* Returns the type of arbiter that has a vote now. It is CLUSTER_ARBITER_ABSENT while the number of voters is
@@ -572,7 +605,8 @@ enum cluster_arbiter cluster_arbiter(const struct cluster *c);
 bool cluster_votes(const struct cluster *c, uint8_t node);
 /* Describes for operators why the state file cannot be written. `error` is an errno value. */
 const char *disk_error_text(uint8_t error);
-/* Returns the text that completes "it cannot vote until ...". */
+/* Returns the remedy for the errno value `error`, worded to complete the sentence "it cannot vote until
+ * ...". */
 const char *disk_error_remedy(uint8_t error);
 /* How many more failures the quorum can tolerate, as seen from this node. */
 struct survival {
@@ -590,7 +624,8 @@ struct survival {
 };
 struct survival cluster_survival(const struct cluster *c, instant now);
 enum code survival_code(const struct survival *s);
-/* Returns CODE_NONE unless a strong arbiter is in use and cannot vote. */
+/* Returns the code for the reason why a strong arbiter cannot vote. Returns CODE_NONE if it can vote, or if
+ * no strong arbiter is in use. */
 enum code survival_arbiter_code(const struct survival *s);
 /* Describes how many more failures the quorum tolerates. */
 void survival_text(const struct survival *s, char *text, size_t size);

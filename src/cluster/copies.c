@@ -10,8 +10,9 @@
 
 #include <assert.h>
 
-/* How long a replica may remain in the synchronous set without the marker. A replica writes the marker as
- * soon as it learns that it has joined. */
+/* How long a replica may remain in the synchronous set while its data lacks the marker, the value by which
+ * haven recognizes the data (K7). A replica normally writes the marker as soon as it learns that it has
+ * joined the set. */
 #define MARK_PATIENCE span_s(5)
 
 static uint64_t bit(uint8_t node)
@@ -37,7 +38,8 @@ static bool holds(const struct cluster *c, uint8_t g)
 
 /* --- The owner's requests --- */
 
-/* K4: from its first write on, the primary waits for all other members of the synchronous set. */
+/* Sets up the replicas to wait for when this node becomes the primary. From its first write on, the primary
+ * waits for all other members of the synchronous set (K4). */
 void copies_begin(struct cluster *c, uint8_t g)
 {
         struct copies *k = &c->copies[g];
@@ -54,9 +56,10 @@ void copies_begin(struct cluster *c, uint8_t g)
         k->leads = false;
 }
 
-/* K6: the leader may still accept the request of the previous haven-core, and the replicas that the primary
- * was waiting for may still be needed. A new serial number makes this a single new request, regardless of the
- * point at which the previous haven-core exited. */
+/* Repeats the previous haven-core's request for a synchronous set (K6). The leader may still accept the old
+ * request, so the primary must wait for the replicas in that request, and for those that it was already
+ * waiting for. The request gets a new serial number, so that it replaces the old one at whatever point the
+ * previous haven-core exited. */
 void copies_resume(struct cluster *c, uint8_t g, const struct copies_promise *promise)
 {
         struct copies *k = &c->copies[g];
@@ -92,7 +95,9 @@ static bool take_committed(struct cluster *c, uint8_t g)
 
         if (!a || !is_self(c, a->owner) || !epoch_equal(a->epoch, k->epoch) || a->current == 0)
                 return false;
-        /* A network partition has ended, and the other side's replicated state is in effect. */
+        /* The committed serial number can exceed this node's only after a network partition, if the other
+         * side's replicated state is now in effect. Repeat the request with a higher number, or the leader
+         * would ignore it. */
         if (a->serial > k->own.serial) {
                 k->own.serial = a->serial;
                 ask(c, g, k->own.asked);
@@ -123,8 +128,8 @@ static bool is_leaving(const struct cluster *c, uint8_t node)
 }
 
 /* Returns whether the node must be removed from the synchronous set. A replica that does not respond is
- * waited for as long as a silent node would be. One whose data lacks the marker (K7) is given at least
- * MARK_PATIENCE. */
+ * removed after the failure timeout. A replica whose data lacks the marker (K7) is removed after the failure
+ * timeout or MARK_PATIENCE, whichever is longer. */
 static bool is_lost(const struct cluster *c, uint8_t g, uint8_t node)
 {
         const struct copies *k = &c->copies[g];
@@ -152,8 +157,9 @@ static uint64_t lost(const struct cluster *c, uint8_t g)
         return found;
 }
 
-/* Returns the replicas that the primary may begin to wait for, up to the engine's limit. Replicas that are
- * already joining come first. */
+/* Returns the replicas outside the synchronous set that the primary may begin to wait for, so that they can
+ * join the set. The total stays within `copies_max`. Replicas that have already begun to join take
+ * precedence. */
 static uint64_t may_join(const struct cluster *c, uint8_t g)
 {
         const struct cluster_group *group = &c->settings->group[g];
@@ -175,16 +181,19 @@ static uint64_t may_join(const struct cluster *c, uint8_t g)
         return joining;
 }
 
-/* Returns the joining replicas that may enter the synchronous set (K1). The primary has been waiting for each
- * of them since it was told to, and each has confirmed all earlier writes. Each replica's node also knows
- * that it was outside the set, so that its data may receive a new marker (K7). */
+/* Returns the joining replicas that may now enter the synchronous set (K1). Such a replica meets three
+ * conditions:
+ *  - The primary has been waiting for the replica throughout its current attempt to join.
+ *  - The replica has confirmed all earlier writes.
+ *  - The replica's node has the committed version, and so knows that it was outside the set.
+ *    Only then may its data receive a new marker (K7). */
 static uint64_t joined(const struct cluster *c, uint8_t g)
 {
         const struct copies *k = &c->copies[g];
         uint64_t found = 0;
 
-        /* The engine has not yet been told about a replica that began to join in this step, and the replica's
-         * entry in `joins` is from an earlier attempt. */
+        /* Consider only replicas that the engine has already been told about. For a replica that began to
+         * join in this step, the entry in `joins` still belongs to an earlier attempt. */
         uint64_t told = k->joining & k->said.may_join;
 
         for (uint64_t left = told & k->seen.waits & k->seen.complete; left; left &= left - 1) {
@@ -216,12 +225,12 @@ static void lead(struct cluster *c, uint8_t g)
 
 /* --- This node's own copy --- */
 
-/* Tracks whether this node has seen itself outside the synchronous set. If it has, any later membership means
- * that its present data was admitted again, and the data may receive the marker (K7).
+/* Sets `out` when this node sees that it is outside the synchronous set. If the node is in the set later, it
+ * must have joined with its present data, so that data may receive the marker (K7).
  *
- * Only a version that a current leader has committed is evidence of this. The version on this node's disk may
- * date from before the node joined the set, and the data may have been replaced since. A version that is
- * merely proposed may never take effect. */
+ * Only a version that a current leader has committed proves that the node is outside the set. The version on
+ * this node's disk may date from before the node joined the set, and the data may have been replaced since. A
+ * version that is merely proposed may never take effect. */
 static void see_oneself(struct cluster *c, uint8_t g)
 {
         struct copies *k = &c->copies[g];
@@ -254,9 +263,9 @@ static void see_others(struct cluster *c, uint8_t g)
         }
 }
 
-/* Returns whether another node may become the leader without this one. That is possible with the fence
- * arbiter while this node cannot write its state, and therefore has no vote, unless the other node is
- * fenced. */
+/* Returns whether the peer may become the leader, and change the replicated state, without this node's
+ * knowledge. This happens only with the fence arbiter, which gives the peer the deciding vote while this node
+ * cannot write its state. A peer that is fenced cannot become the leader. */
 static bool passed_over(const struct cluster *c)
 {
         bool matters = c->settings->arbiter_forgets && c->memory.error;
@@ -302,10 +311,10 @@ static uint8_t whom_to_follow(const struct cluster *c, uint8_t g, const struct a
         return is_self(c, a->owner) ? NODE_NONE : a->owner;
 }
 
-/* Returns whether this node's data may receive the first marker. The version that initializes the group's
- * data allows this for the first primary, before its first write. The node must hold the group under that
- * version's epoch. Otherwise it may know the version only from its state file, and its data may have been
- * restored since. */
+/* Returns whether this node's data may receive the group's first marker (K7). Only the first primary may
+ * write that marker, while `begin` in the replicated state still allows it. This node must also hold the
+ * group under the epoch of `a`. Otherwise the node may know the assignment only from its state file, and its
+ * data may have been restored from a backup since. */
 static bool begins(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
         const struct copies *k = &c->copies[g];
@@ -334,8 +343,8 @@ static struct cluster_copies conclusion(const struct cluster *c, uint8_t g)
         s.strict = c->settings->group[g].strict;
         s.asynchronous = c->settings->group[g].asynchronous & ~s.current;
         if (holds(c, g)) {
-                /* The node must release the group first, because clients still reach it at the group's
-                 * address (K8). */
+                /* A node that holds the group must not become a replica, because clients still reach it at
+                 * the group's address (K8). */
                 s.follow = NODE_NONE;
                 s.wait = k->own.wait | k->joining;
                 s.may_join = k->joining;

@@ -29,17 +29,18 @@ static bool leads_it(const struct cluster *c, uint8_t g, const struct assignment
                hold_on(c, node, g).state == HOLD_STARTED;
 }
 
-/* Returns whether the node is the owner and may keep the group whatever it reports about its data. A
- * restarted haven-core adopts a running primary before it has examined the data. */
+/* Returns whether the node is the running owner, and may keep the group regardless of what it reports about
+ * its data. This is needed because a restarted haven-core adopts a running primary before it has examined the
+ * data. */
 static bool keeps_it(const struct cluster *c, uint8_t g, const struct assignment *a, uint8_t node)
 {
         return a && a->owner == node && (a->current == 0 || a->current & bit(node)) &&
                peer_holds(c, node, g, a->epoch) && hold_on(c, node, g).state <= HOLD_STARTED;
 }
 
-/* Returns whether K10 forbids promoting the node. The rule does not take the group from a node that is the
- * primary. Nor does it apply to the only node with the latest data, which was the primary before or was
- * chosen by an operator. */
+/* Returns whether the node must not be promoted, because its replica is configured that way (K10). There are
+ * two exceptions. A node that is already the primary may remain the primary. The only node with the latest
+ * data may also be promoted, because it was the primary before or an operator has chosen it. */
 static bool is_reserved(const struct cluster *c, uint8_t g, const struct assignment *a, uint8_t node)
 {
         return c->settings->group[g].never_promoted & bit(node) &&
@@ -47,7 +48,8 @@ static bool is_reserved(const struct cluster *c, uint8_t g, const struct assignm
                  (a->current == bit(node) || a->owner == node || a->from == node));
 }
 
-/* Implements K3, K7 and K10. */
+/* Returns PLACE_FIT if the node's copy of the data allows it to become the primary, and otherwise the
+ * obstacle (K3, K7 and K10). */
 enum place copies_place(const struct cluster *c, uint8_t g, const struct assignment *a, uint8_t node)
 {
         const struct care *care = &c->care[g];
@@ -168,9 +170,10 @@ static void take_request(struct cluster *c, uint8_t g, const struct assignment *
                      "the copy on %s is in sync", node_name(c, (uint8_t)__builtin_ctzll(new)));
 }
 
-/* Clears the synchronous sets of a leader whose replicated state may be outdated (K3). This leader was
- * elected with an arbiter that stores no state, and other nodes may have continued without it. Groups that
- * this node has been running all along are exempt, because no other node can have taken them over. */
+/* Clears the synchronous sets, because this new leader's replicated state may be outdated (K3). The leader
+ * was elected with an arbiter that stores no state, so other nodes may have accepted writes without it. An
+ * operator must then choose the data. Groups that this node has been running all along are exempt, because no
+ * other node can have taken them over. */
 void copies_doubt(struct cluster *c)
 {
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
@@ -186,9 +189,9 @@ void copies_doubt(struct cluster *c)
         }
 }
 
-/* Returns whether the initialization of the data is complete, so that `begin` must no longer apply. This is
- * the case when the primary's data has the marker, or when a replica has joined. From then on, the replicas'
- * data must not be replaced by whatever the first owner happens to have later. */
+/* Returns whether the initialization of the data is complete. This is the case when the primary's data has
+ * the marker, or when a replica has joined. The caller then resets `begin`, which lets the first owner start
+ * with unmarked data. Otherwise any data that this owner had later could replace the data of the replicas. */
 static bool has_begun(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
         bool alone = (a->current & (a->current - 1)) == 0;

@@ -84,7 +84,8 @@ static uint64_t listed(const struct cluster *c, uint8_t g)
         return nodes & ~c->settings->vacant;
 }
 
-/* Explains a group whose synchronous set copies_doubt() has cleared. */
+/* Explains why a group waits when it is unknown which node has its latest data. copies_doubt() has then
+ * cleared the synchronous set. */
 static void tell_doubt(const struct cluster *c, uint8_t g, char *text, size_t size)
 {
         uint8_t node = best(c, g);

@@ -1,4 +1,4 @@
-/* Detaching a node, and its return (rule 39). */
+/* The part of the cluster state machine that detaches a node and lets it rejoin (rule 39). */
 #include "cluster/detach.h"
 
 #include "base/text.h"
@@ -25,9 +25,10 @@ static void set_state(struct cluster *c, enum detach_state state)
         c->changed = true;
 }
 
-/* --- the leader --- */
+/* --- The leader --- */
 
-/* The request must have been withdrawn under the current version, or the node might have made another one since. */
+/* Returns whether the node has withdrawn its request to be detached. A peer must have done so under the
+ * current version, because it might otherwise have made another request since. */
 static bool has_withdrawn(const struct cluster *c, uint8_t node)
 {
         const struct peer *p = &c->peer[node];
@@ -119,7 +120,9 @@ static bool object(struct cluster *c, enum order_error error, const char *before
         return true;
 }
 
-/* A weak arbiter lets a node decide by its own copy of the replicated state, so every node must store the mark. */
+/* Returns true, and records the reason, if the state of any node prevents the detach. All voters must be
+ * online and store the mark, because a weak arbiter lets a node act on its own copy of the replicated
+ * state. */
 static bool nodes_object(struct cluster *c)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
@@ -165,7 +168,7 @@ static bool quorum_objects(struct cluster *c)
         return false;
 }
 
-/* Whether the group is started here under its current assignment, or has nothing to do with this node. */
+/* Returns whether the group is started here under its current assignment, or does not involve this node. */
 static bool is_steady(const struct cluster *c, uint8_t g)
 {
         const struct assignment *a = assigned(c, g);
@@ -209,7 +212,8 @@ static bool has_objection(struct cluster *c)
         return nodes_object(c) || quorum_objects(c) || groups_object(c);
 }
 
-/* A mark that is older than the request may be on its way out, so the request waits for a new one. */
+/* The request is refused while the node is still marked from an earlier detach, because the leader may be
+ * about to remove that mark. */
 void detach_request(struct cluster *c)
 {
         if (c->detach.state == DETACH_REQUESTED || c->detach.state == DETACH_EXITING)
@@ -280,7 +284,8 @@ void detach_settle(struct cluster *c)
                 settle_return(c);
 }
 
-/* Like any node that starts, this one neither fences nor outvotes a node that it has not heard yet (rule 23). */
+/* Like any node that starts, a returning node neither fences nor outvotes a node that it has not heard yet
+ * (rule 23). */
 void detach_resume(struct cluster *c)
 {
         if (!c->promise.detached)
@@ -293,7 +298,7 @@ void detach_resume(struct cluster *c)
              "havend has started on this detached node, and adopts the running groups");
 }
 
-/* --- status --- */
+/* --- Status --- */
 
 bool detach_hides(const struct cluster *c, uint8_t node, instant now)
 {

@@ -1,10 +1,13 @@
-/* detach.h - havend exits while the node's groups keep running (rule 39).
+/* Detaching a node: havend exits while the node's groups keep running (rule 39). The states are:
  *
- *     NONE -> REQUESTED -> EXITING   (havend exits; the next one resumes the shared memory state)   RETURNING -> NONE
+ *     NONE -> REQUESTED -> EXITING ... RETURNING -> NONE
  *                 |-> NONE (refused)
  *
- * In every state but NONE the node asks the leader to mark it as detached. The groups of a marked node are suspended
- * (maintenance.h). In EXITING and RETURNING the node relies on that mark, and its groups need no lease. */
+ * havend exits in EXITING. The next havend resumes the shared memory state, and begins in RETURNING.
+ *
+ * In every state but NONE, the node asks the leader to mark it as detached. The groups of a marked node are
+ * suspended (maintenance.h). In EXITING and RETURNING, the node relies on that mark, and its groups need no
+ * lease. */
 #pragma once
 
 #include "cluster/cluster.h"
@@ -13,27 +16,31 @@ enum detach_state { DETACH_NONE, DETACH_REQUESTED, DETACH_EXITING, DETACH_RETURN
 
 struct detach {
         enum detach_state state;
-        instant give_up;         /* REQUESTED */
-        enum order_error error;  /* of the last request that was refused, */
-        char refusal[NOTE_TEXT]; /* and the cause and the remedy */
+        instant give_up;         /* REQUESTED: when the request times out */
+        enum order_error error;  /* the error of the last refused request */
+        char refusal[NOTE_TEXT]; /* the cause of that error, and the remedy */
 };
 
-/* The outcome of CLUSTER_EV_DETACH: it is pending in REQUESTED, granted in EXITING, and refused otherwise. */
+/* Returns the outcome of CLUSTER_EV_DETACH. The request is pending in REQUESTED, granted in EXITING, and
+ * refused in any other state. */
 const struct detach *cluster_detach(const struct cluster *c);
 
-/* For the files of src/cluster only. */
+/* The following functions are for use in src/cluster only. */
 
-/* Before tenure_adopt(). */
+/* Enters RETURNING if the shared memory state says that the node is detached. Must be called before
+ * tenure_adopt(). */
 void detach_resume(struct cluster *c);
+/* Handles CLUSTER_EV_DETACH. */
 void detach_request(struct cluster *c);
-/* This node's part. */
+/* Advances this node's request or its return. */
 void detach_settle(struct cluster *c);
-/* The leader's part. */
+/* On the leader: sets and removes the marks of detached nodes. */
 void detach_govern(struct cluster *c);
-/* Whether the node is detached and its havend cannot be heard, so that the state of its groups is unknown. */
+/* Returns whether the node is a detached peer whose havend is not heard, so that the state of its groups is
+ * unknown. */
 bool detach_hides(const struct cluster *c, uint8_t node, instant now);
-/* Whether the group might be running on such a node. */
+/* Returns whether detach_hides() is true for the node, and the group might be running there. */
 bool detach_hides_group(const struct cluster *c, uint8_t g, uint8_t node, instant now);
-/* Corrects the state and the reason of a group that might be running on such a node. */
+/* Corrects the state and the reason of a group for which detach_hides_group() is true on any node. */
 enum group_state detach_status(const struct cluster *c, uint8_t g, instant now, enum group_state state,
                                struct state_reason *r);

@@ -45,7 +45,7 @@ enum node_field {
         NODE_FENCED,         /* fenced u64 */
         NODE_NAME,           /* name u32 */
         NODE_MAINTENANCE,    /* left; from level 4 on */
-        NODE_DETACHED,       /* nothing; from level 6 on */
+        NODE_DETACHED,       /* no content; from level 6 on */
         NODE_FIELDS
 };
 
@@ -316,8 +316,9 @@ static void put_nodes(struct writer *w, const struct document *d)
         part_end(w, nodes);
 }
 
-/* Returns whether the timing works only if nodes retransmit unanswered messages (timing.h). Older releases
- * that do not retransmit read a shorter heartbeat interval from DOCUMENT_TIMING, and ignore the real one. */
+/* Returns whether heartbeats are so infrequent that lost messages must be retransmitted (timing.h). Older
+ * releases cannot retransmit, so DOCUMENT_TIMING then gives them a shorter interval, and DOCUMENT_SELDOM has
+ * the real one. */
 static bool is_seldom(const struct document_timing *t)
 {
         struct timing derived = timing_between(t->heartbeat, t->dead, t->lease_dead);
@@ -630,8 +631,9 @@ static void get_timing(struct reader *r, struct document_timing *t)
         refuse_unless(r, !r->failed && timing_possible(t->heartbeat, t->dead, t->lease_dead));
 }
 
-/* Applies DOCUMENT_SELDOM only if it matches DOCUMENT_TIMING. A leader with an older release may have changed
- * the timing, and kept this field unchanged as an unknown one. */
+/* Reads the real heartbeat interval from DOCUMENT_SELDOM, but only if that field matches DOCUMENT_TIMING. A
+ * leader with an older release may have changed DOCUMENT_TIMING, and passed on the outdated DOCUMENT_SELDOM
+ * as an unknown field. */
 static void get_seldom(struct reader *r, struct document_timing *t)
 {
         struct document_timing seldom;

@@ -43,8 +43,8 @@ struct debt {
         struct epoch epoch;
 };
 
-/* Whether the group runs on one node or on all. The value follows the leader's configuration, once no node
- * runs the group under the previous setting. */
+/* Whether the group runs on one node or on all. After the `everywhere` setting has changed, the leader
+ * switches to the new mode only when no node still runs the group in the old one. */
 enum group_spread {
         GROUP_ON_ONE,
         GROUP_EVERYWHERE, /* the group has no owner (everywhere.c) */
@@ -53,8 +53,8 @@ enum group_spread {
 };
 enum group_admin { GROUP_ENABLED, GROUP_DISABLED /* `haven stop` */ };
 
-/* The data with which the first primary starts. The choice applies only until the data has received the
- * marker, or a replica has joined (K7). */
+/* The data with which the first primary starts. The choice applies only until a replica has joined, or until
+ * the data has received the marker, the value by which haven recognizes the data later (K7). */
 enum copies_begin {
         COPIES_KEPT,   /* only the data that has the marker */
         COPIES_EMPTY,  /* no node has data, so the primary creates an empty database */
@@ -82,8 +82,8 @@ struct assignment {
         uint8_t owner;       /* NODE_NONE: no owner */
         uint64_t owner_boot; /* the assignment is valid only for this boot of the owner (rule 13) */
         struct epoch epoch;
-        /* During a switchover, the node that must release `from_epoch` before the owner starts the group.
-         * Otherwise NODE_NONE. */
+        /* During a switchover, the previous owner; otherwise NODE_NONE. That node must release `from_epoch`
+         * before `owner` starts the group. */
         uint8_t from;
         struct epoch from_epoch;
         uint8_t debt_count;
@@ -92,11 +92,14 @@ struct assignment {
         enum group_spread spread;
         struct maintenance maintenance;
         struct migration migration;
-        uint8_t wanted; /* target of `haven move`, preferred until a failure or `haven clear`; or NODE_NONE */
+        /* The target of `haven move`, or NODE_NONE. The group prefers this node until a failure there or
+         * `haven clear`. */
+        uint8_t wanted;
         uint64_t failed; /* bit i: the group has failed on node i */
         /* The next three fields are for groups with replicated data (docs/rules.md, K1 to K8). */
-        /* The synchronous set; bit i: node i has every acknowledged write. 0: the initial data has not been
-         * chosen yet or, if `serial` is not 0, an operator must choose the data. */
+        /* The synchronous set: bit i is set if node i has every acknowledged write. If both `current` and
+         * `serial` are 0, the initial data has not been chosen yet. If only `current` is 0, it is unknown
+         * which node has the latest data, and an operator must choose. */
         uint64_t current;
         /* number of the last change to `current`, such as an owner's request; only increases */
         uint32_t serial;
@@ -110,15 +113,18 @@ struct member {
         struct maintenance maintenance;
         uint32_t name; /* text_id() of the node's name; 0: no leader has recorded it yet */
         uint64_t boot; /* highest known boot counter of the node's supervisor */
-        bool detached; /* its groups may run without a lease (rule 39); from FEATURE_DETACH on */
+        bool detached; /* The node's groups may run without a lease (rule 39). Requires FEATURE_DETACH. */
         bool standby;
         span standby_left; /* remaining time; 0: until an operator ends it */
-        span watchdog;     /* watchdog wait of `boot`, as in struct message; 0: not armed */
-        bool fencing;      /* the leader is fencing the node */
-        uint64_t fenced;   /* this boot and all earlier ones are confirmed to have ended; 0: none */
+        /* The time after the end of the node's lease within which its watchdog resets it; 0: no watchdog is
+         * armed. Valid only for `boot`. */
+        span watchdog;
+        bool fencing;    /* the leader is fencing the node */
+        uint64_t fenced; /* this boot and all earlier ones are confirmed to have ended; 0: none */
 };
 
-/* Whether the cluster leaves the node and its groups alone. */
+/* Returns whether the node is in maintenance or detached, so that the cluster does not manage it or its
+ * groups. */
 static inline bool member_is_unmanaged(const struct member *m)
 {
         return m->maintenance.on || m->detached;

@@ -9,7 +9,8 @@
 
 #include <assert.h>
 
-/* How far the term advances in an election without the peer; see next_term(). */
+/* By how much a node raises the term if it has the newest replicated state and holds an election without its
+ * peer. next_term() explains why. */
 #define TERMS_AHEAD 16
 
 /* Returns whether another node is the leader and was heard within the election timeout. */
@@ -52,8 +53,8 @@ static void campaign_schedule(struct cluster *c, instant from)
 void step_down(struct cluster *c, const char *why)
 {
         if (c->role == ROLE_LEADER) {
-                /* A leader grants leases, so its time as the leader counts as an acknowledgment given now
-                 * (rule 2). */
+                /* Votes report when this node last supported a leader. A leader supports itself and grants
+                 * leases until it steps down, so record the present time (rule 2). */
                 c->promise.last_answer = c->now;
                 note(c, NOTE_LEADER, CODE_LEADER_STEPPED_DOWN, node_name(c, c->settings->self),
                      "stepped down as cluster leader (election %u): %s", c->state.term, why);
@@ -90,7 +91,8 @@ void stand_again(struct cluster *c, const char *why)
 
 /* Resumes a term that the previous haven-core had reached but not saved to disk (rule 5). That haven-core
  * sent no vote in the term, because a vote is sent only when it is on disk. It may, however, have sealed
- * epochs of that term, and any epoch from an older term would then count as ended on this node. */
+ * epochs of that term. If this node returned to an older term, every new epoch of the older term would rank
+ * below the sealed ones, and this node would refuse to start it. */
 void election_resume_term(struct cluster *c, uint32_t term)
 {
         if (c->valid && term > c->state.term)
@@ -105,16 +107,17 @@ static bool candidate_is_current(const struct cluster *c, const struct message *
 }
 
 /* Returns whether an active leader keeps this node from voting (rules 1 and 2). A request from the leader
- * itself is allowed, because it means that the leader has resigned or that its haven-core has restarted. */
+ * itself is allowed, because it means that the leader has resigned or that its haven-core has restarted. A
+ * follower may also vote against a leader that cannot write its state (rule 33). */
 static bool leader_forbids(const struct cluster *c, uint8_t candidate)
 {
         return leads_with_lease(c) ||
                (leader_is_near(c) && c->leader != candidate && !cannot_write(c, c->leader));
 }
 
-/* Repeats a granted vote at once. The candidate has repeated its request, so the reply was lost, and it must
- * arrive before the leases of the owners expire. Only followers do this, because their messages do not
- * trigger further replies. */
+/* Repeats a granted vote or pre-vote at once, if the timing enables retransmission. The candidate has
+ * repeated its request, so the reply was lost, and it must arrive before the leases of the owners expire.
+ * Only followers do this, because their messages do not trigger further replies. */
 static void say_yes_again(struct cluster *c, uint8_t from)
 {
         c->peer[from].speak |= timing_asks(&c->timing) && c->role == ROLE_FOLLOWER;
@@ -236,10 +239,12 @@ static bool peers_elect(const struct cluster *c, bool real)
         return votes_suffice(c, nodes_for_us(c, real) | 1ULL << c->settings->self, false);
 }
 
-/* Returns the term for this node's candidacy (K3). An arbiter that stores no replicated state also elects a
- * node that returns alone with an outdated version. A node that continues without its peer, and knows that it
- * has the newest version, therefore skips several terms. When the two nodes reconnect, the peer's version is
- * then the one that is discarded. */
+/* Returns the term for this node's candidacy, which is normally the next one (K3).
+ *
+ * The fence arbiter stores no replicated state, so it may also elect a node that returns alone with an
+ * outdated version. When the two nodes reconnect, the version with the higher term is kept. A node that knows
+ * that it has the newest version, and continues without its peer, therefore skips several terms, so that its
+ * version wins. */
 static uint32_t next_term(const struct cluster *c)
 {
         bool alone = c->settings->arbiter_forgets && c->abreast && !peers_elect(c, false);

@@ -60,7 +60,7 @@ void everywhere_govern(struct cluster *c, uint8_t g)
 void everywhere_renew(struct cluster *c, uint8_t g)
 {
         if (assigned(c, g)->spread != GROUP_EVERYWHERE)
-                return; /* The epoch belongs to an owner. */
+                return; /* The group does not run everywhere at present, so its epoch must not change here. */
         struct epoch epoch = next_epoch(c);
         document_group(&c->state.document, c->settings->group[g].id)->epoch = epoch;
 }
@@ -125,12 +125,14 @@ static bool wanted_here(const struct cluster *c, uint8_t g, const struct assignm
                !company_failed(c, group->company, self) && instances_allow(c, g);
 }
 
-/* Returns whether the group may stop now, or must wait for its dependents to stop first. If an operator has
- * stopped the group, it waits for the dependents on all nodes; otherwise it waits for those on this node.
+/* Returns whether the group may stop on this node now. Otherwise it must wait until the groups that depend on
+ * it have stopped. If an operator has stopped the group, it waits for the dependents on all nodes; otherwise
+ * it waits for those on this node.
  *
- * A failed instance does not wait, because a dependent that keeps running would prevent its restart forever.
- * Nor does a group that is changing to a single owner, or one of several `instances`, because dependents can
- * use any instance. */
+ * There is no wait in these cases:
+ *  - The instance has failed. A dependent that keeps running would prevent its restart forever.
+ *  - The group is changing to a single owner.
+ *  - The group has the setting `instances`, and no operator has stopped it. Dependents can use any instance. */
 static bool may_stop(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
         return c->tenure[g].hold == HOLD_FAILED || !a || a->spread != GROUP_EVERYWHERE ||

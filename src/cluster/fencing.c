@@ -15,9 +15,10 @@
 
 /* delay after the first failure, which may be a busy device or a lost packet */
 #define FENCE_AGAIN     span_s(1)
-#define FENCE_RETRY     span_s(10)  /* delay after each further failure */
-#define FENCE_TRIES_MAX 3           /* automatic attempts per node within FENCE_WINDOW */
-#define FENCE_WINDOW    span_s(600) /* a node that keeps failing needs an operator */
+#define FENCE_RETRY     span_s(10) /* delay after each further failure */
+#define FENCE_TRIES_MAX 3          /* automatic attempts per node within FENCE_WINDOW */
+/* the period in which attempts are counted; a node that keeps failing needs an operator */
+#define FENCE_WINDOW span_s(600)
 
 /* Returns the highest boot counter that is known for the node's supervisor, or 0 if none is known. */
 static uint64_t boot_known(const struct cluster *c, uint8_t node)
@@ -34,8 +35,8 @@ static uint64_t boot_known(const struct cluster *c, uint8_t node)
         return boot;
 }
 
-/* Returns the boot to record as fenced. The result is at least 1, because a node that has never been heard
- * can still be powered off. */
+/* Returns the boot counter that is recorded in `fenced` when the node is confirmed to be off. The result is
+ * at least 1, because 0 means "not fenced", and a node that has never been heard can still be powered off. */
 static uint64_t boot_to_end(const struct cluster *c, uint8_t node)
 {
         uint64_t boot = boot_known(c, node);
@@ -50,9 +51,9 @@ bool fenced(const struct cluster *c, uint8_t node)
         return m->fenced != 0 && m->fenced >= boot_known(c, node);
 }
 
-/* Returns whether the watchdog wait proves that this boot of the node has ended. With a weak arbiter it
- * proves nothing, because an isolated node can remain a leader and keep sending keepalives to its
- * watchdog. */
+/* Returns whether the cluster may assume that the node's watchdog resets this boot of the node after its
+ * lease has expired. With a weak arbiter it may not, because an isolated node can remain a leader and keep
+ * sending keepalives to its watchdog. */
 static bool watchdog_counts(const struct cluster *c, uint8_t node, uint64_t boot)
 {
         const struct member *m = &c->state.document.member[node];
@@ -116,9 +117,11 @@ static bool uses_unfencing(const struct cluster *c, uint8_t node)
         return c->settings->unfencing & 1ULL << node;
 }
 
-/* Rule 38: fencing a node that has no access to the storage yet revokes nothing, and the unfencing may
- * complete afterwards. The node must therefore hold nothing until it has access, and until no record of that
- * fencing remains that could clear a later debt. */
+/* Returns whether this node must wait before it starts a group with exclusive data under storage fencing
+ * (rule 38). It waits in two cases:
+ *  - It has not been unfenced yet. Fencing a node without access to the storage revokes nothing, and the
+ *    unfencing could complete afterwards.
+ *  - It is recorded as fenced or as being fenced. That record would wrongly clear the node's next debt. */
 bool waits_for_storage(const struct cluster *c, uint8_t g)
 {
         const struct cluster_group *group = &c->settings->group[g];
@@ -139,9 +142,10 @@ static bool owes(const struct cluster *c, const struct cluster_group *g, uint8_t
         return false;
 }
 
-/* Records a debt for a node that may have started the group without this node's knowledge. The reports that
- * the node sent before it fell silent must not clear the debt. Unless the node may still hold an epoch of its
- * own, the debt therefore names a new epoch, which the node must first learn of and seal. */
+/* Records a debt for a node that may have started the group without this node's knowledge. If the node is the
+ * owner and has not released the group, the debt names the owner's epoch. Otherwise it names a new epoch, so
+ * that reports that the node sent before it fell silent cannot clear the debt. The node must first learn of
+ * the new epoch and seal it. */
 static void suspect(const struct cluster *c, uint8_t g, struct assignment *a, uint8_t node)
 {
         struct version v = c->state.document.version;
@@ -162,8 +166,8 @@ static bool waits_for_level(const struct cluster *c, uint8_t g)
                c->state.document.feature_level < FEATURE_MAINTENANCE;
 }
 
-/* Assumes that the node may be running any group with exclusive data that this node is not running, whatever
- * the replicated state says. */
+/* Records debts for the node, on the assumption that it may be running any group with exclusive data that
+ * this node is not running. Also discards the record that the node is off. */
 static void distrust(struct cluster *c, uint8_t node)
 {
         struct document *d = &c->state.document;
@@ -180,9 +184,9 @@ static void distrust(struct cluster *c, uint8_t node)
         }
 }
 
-/* Distrusts all silent nodes after an election in which a weak arbiter replaced their votes. This node's
- * replicated state may be long outdated, and a newer version may assign exclusive data to a silent node. Its
- * records of which nodes are off are equally unreliable. */
+/* Records debts for all silent nodes, after an election in which a weak arbiter replaced their votes. This
+ * node's replicated state may be long outdated, and a newer version may assign exclusive data to a silent
+ * node. This node's records of which nodes are off are equally unreliable, and are discarded. */
 void fencing_distrust(struct cluster *c)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++)
@@ -190,9 +194,10 @@ void fencing_distrust(struct cluster *c)
                         distrust(c, i);
 }
 
-/* Distrusts the silent nodes among the former voters (`nodes`), after a weak arbiter has committed a
- * membership change in their place. These nodes continue with the old membership and with weak votes of their
- * own, even if the new membership has no arbiter. Their watchdogs therefore prove nothing. */
+/* Records debts for the silent nodes among the former voters (`nodes`), after a membership change was
+ * committed with a weak arbiter's vote in place of theirs. These nodes may continue with the old membership
+ * and their own weak arbiter, even if the new membership has no arbiter. They would keep feeding their
+ * watchdogs, so the records of those watchdogs are removed. */
 void fencing_distrust_former(struct cluster *c, uint64_t nodes)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++)
@@ -202,9 +207,10 @@ void fencing_distrust_former(struct cluster *c, uint64_t nodes)
                 }
 }
 
-/* Returns whether `node` could assign the group to itself without this node's knowledge, as a leader with a
- * weak vote of its own. A node that has left cleanly cannot: if it returns alone, it distrusts this node in
- * turn and does not start the group. */
+/* Returns whether `node` could start the group's exclusive data without this node's knowledge, by becoming a
+ * leader with its own weak arbiter. A node that has left cleanly cannot: if it returns alone, it records a
+ * debt for this node, which blocks the start. The result is also false if the node is fenced or already has a
+ * debt. */
 static bool may_take_unheard(const struct cluster *c, uint8_t g, uint8_t node)
 {
         const struct cluster_group *group = &c->settings->group[g];
@@ -213,8 +219,9 @@ static bool may_take_unheard(const struct cluster *c, uint8_t g, uint8_t node)
                !fenced(c, node) && !owes(c, group, node);
 }
 
-/* A voter that a weak arbiter has replaced in a commit may not know the committed version. Like this node,
- * that voter may assign to itself any group that it has seen released. */
+/* Records debts for silent nodes after this leader has committed a version with a weak arbiter's vote. Such a
+ * node may not know the committed version. Like this node, it may therefore assign to itself any group that
+ * it has seen released. */
 void fencing_doubt(struct cluster *c)
 {
         if (c->alone.n == 0 || arbiter_kind(c) != CLUSTER_ARBITER_WEAK)
@@ -244,7 +251,8 @@ bool fencing_in_doubt(const struct cluster *c, uint8_t g)
 /* --- Deciding which nodes to fence --- */
 
 /* Returns whether the node might be using exclusive data. With a weak arbiter, this includes every node that
- * could take over such data, because the other side of a network partition will try to do so. */
+ * could take over such data, because the other side of a network partition will likewise try to fence this
+ * node. */
 static bool stands_in_the_way(const struct cluster *c, uint8_t node)
 {
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
@@ -257,9 +265,10 @@ static bool stands_in_the_way(const struct cluster *c, uint8_t node)
         return false;
 }
 
-/* Rule 23: a node that has just started does not fence a peer that it has not heard yet. With a weak arbiter,
- * this restriction never expires, because two nodes that cannot reach each other would power each other off
- * at every boot. */
+/* Returns whether this node has been running for long enough to fence `node` (rule 23). No wait is needed if
+ * the peer has been heard. A peer that has never been heard may be fenced only after `start-wait`. With a
+ * weak arbiter, such a peer is never fenced, because two nodes that cannot reach each other would power each
+ * other off at every boot. */
 static bool started_long_ago(const struct cluster *c, uint8_t node)
 {
         if (c->peer[node].heard_at_all.us != 0)
@@ -268,9 +277,10 @@ static bool started_long_ago(const struct cluster *c, uint8_t node)
                instant_reached(c->now, instant_add(c->started, c->settings->start_wait));
 }
 
-/* Returns whether the node is unreachable for the purpose of fencing. A node whose messages arrive again gets
- * time to prove that it receives this node's messages. Over a one-way link it never will, so that time is
- * limited. */
+/* Returns whether the node is unreachable for the purpose of fencing. This is the case if no message from it
+ * has arrived for the failure timeout. If its messages arrive but do not prove that it receives this node's
+ * messages, it gets four failure timeouts to supply that proof. The limit is needed because the proof never
+ * comes over a one-way link. */
 static bool silent(const struct cluster *c, uint8_t node)
 {
         const struct peer *p = &c->peer[node];
@@ -282,8 +292,8 @@ static bool silent(const struct cluster *c, uint8_t node)
                span_between(instant_max(p->heard, p->met), c->now).us >= 4 * dead.us;
 }
 
-/* Returns whether maintenance forbids fencing the node. With a weak arbiter, a leader that is in maintenance
- * could power off the only node that may run the groups. */
+/* Returns whether maintenance forbids fencing the node. With a weak arbiter, fencing is also forbidden while
+ * this leader itself is in maintenance, because it could power off the only node that may run the groups. */
 static bool maintenance_forbids(const struct cluster *c, uint8_t node)
 {
         const struct document *d = &c->state.document;
@@ -300,8 +310,9 @@ static bool wants_off(const struct cluster *c, uint8_t node)
 }
 
 /* Returns the delay that decides a fence race between the leaders on both sides of a network partition. Nodes
- * that hold exclusive data act first, and then the others, each in the order of their indices. Two nodes need
- * shorter delays, because their delays differ whether or not the peer holds data. */
+ * that hold exclusive data act first, and then the others, each in the order of their indices. With only two
+ * nodes, shorter delays suffice: node 1 always waits for one `fence_delay`, and node 0 acts before it if node
+ * 0 holds data, and otherwise after it. */
 static span race_delay(const struct cluster *c, uint8_t node)
 {
         span delay = c->settings->fence_delay[node];
@@ -439,7 +450,7 @@ void fencing_ended(struct cluster *c, const struct cluster_event *event)
         if (event->node >= c->settings->node_count || is_self(c, event->node))
                 return;
         struct fencing *f = &c->peer[event->node].fencing;
-        if (!f->running) { /* The fence arbiter began this fencing. */
+        if (!f->running) { /* This fencing was begun by the fence arbiter, not by the leader. */
                 if (!event->yes || !instant_before(c->peer[event->node].heard_at_all, event->asked))
                         return;
                 f->boot = boot_to_end(c, event->node);

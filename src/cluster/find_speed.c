@@ -23,9 +23,9 @@ static bool is_pacing(const struct cluster *c)
         return c->settings->pace_round.us && (!c->settings->pace_unasked || d->paces || d->version.n == 0);
 }
 
-/* A configuration file without timing has the same digest as one that sets the default values, and an older
- * release uses those defaults. Such a node does not report its delays, so the cluster keeps the defaults
- * too. */
+/* Returns whether the timing is tuned automatically. If the configuration file says nothing about the timing,
+ * the tuning stays off while any voter sends no delay reports. Such a voter runs an older release, which
+ * reads the same file as asking for the default values, so the whole cluster keeps those defaults. */
 bool pacing_chooses(const struct cluster *c)
 {
         for (uint8_t i = 0; c->settings->pace_unasked && i < c->settings->node_count; i++)
@@ -73,8 +73,9 @@ void pacing_wake(struct cluster *c)
                 late(c, PACE_SELF, c->settings->self, by);
 }
 
-/* Records the gap between two messages on a link as a delay. One lost heartbeat is not counted, because
- * leases allow for it (pace_bears()) or it is retransmitted. */
+/* Records by how much the gap between two messages on a link exceeds two heartbeat intervals. One lost
+ * heartbeat is thus not counted as a delay, because leases allow for it (pace_bears()) or it is
+ * retransmitted. */
 static void end_silence(struct cluster *c, uint8_t node, uint8_t link)
 {
         struct peer_link *l = &c->peer[node].link[link];
@@ -110,14 +111,15 @@ void pacing_heard(struct cluster *c, const struct message *m, uint8_t link)
                 p->paces = true;
                 p->repeats = w->repeats;
                 p->wordless = SPAN_ZERO;
-        } else { /* A long gap counts as only one heartbeat interval. */
+        } else { /* Add up the time without delay reports. A gap between two messages adds at most one heartbeat interval. */
                 p->wordless = span_add(p->wordless,
                                        span_min(span_between(p->heard_at_all, c->now), c->timing.heartbeat));
         }
         end_silence(c, m->from, link);
         /* An acknowledgment that was sent immediately measures the round-trip time. */
         const struct sent *s = m->answer.present && m->wants_grant ? sent_find(p, m->answer.seq) : NULL;
-        if (s && instant_before(p->answered, s->at)) /* Skip one that is repeated because no grant arrived. */
+        /* Skip an acknowledgment that the peer repeats because no grant arrived. */
+        if (s && instant_before(p->answered, s->at))
                 late(c, link, m->from, since(c, m->from, s->at));
 }
 
@@ -194,7 +196,8 @@ void pacing_settle(struct cluster *c)
                 return;
         for (uint8_t i = 0; i < c->settings->node_count; i++)
                 c->peer[i].pace_due = INSTANT_LONG_AGO;
-        /* The leader must learn of this before the delays get worse. */
+        /* If the current timing does not tolerate the expected delay, notify the peers at once, so that the
+         * leader can raise `dead` in time. */
         c->changed |= !pace_bears(&c->timing, g->own.needs);
 }
 
@@ -251,7 +254,8 @@ struct cluster_pace cluster_pace(const struct cluster *c)
         return all;
 }
 
-/* Returns whether all voters are online, can vote and have the same configuration, as a change requires. */
+/* Returns whether all voters are online, can vote and have the same configuration. The timing is changed only
+ * then. */
 static bool all_there(const struct cluster *c)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++)

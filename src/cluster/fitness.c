@@ -26,8 +26,8 @@ static enum place place_of_node(const struct cluster *c, uint8_t node)
         return member_is_unmanaged(&c->state.document.member[node]) ? PLACE_MAINTENANCE : PLACE_FIT;
 }
 
-/* A node in standby runs no groups, but programs that haven does not manage keep running there and may need
- * locks. */
+/* Returns whether the node may be granted a lock. This includes a node in standby or maintenance, because
+ * programs that haven does not manage keep running there and may need locks. */
 bool may_have_locks(const struct cluster *c, uint8_t node)
 {
         enum place p = place_of_node(c, node);
@@ -87,7 +87,8 @@ enum place fitness(const struct cluster *c, uint8_t g, uint8_t node)
 
 /* Returns whether the node has been stable for long enough to allow a failback. Each further failure within
  * ten minutes doubles the wait, so that a flapping node causes few moves (docs/safety.md, I5). For the same
- * reason, a decrease of the node's penalty counts as a return of the node. */
+ * reason, the node must also wait after its penalty has decreased, that is, after one of its health checks
+ * has recovered. */
 static bool settled(const struct cluster *c, const struct cluster_group *g, uint8_t node)
 {
         const struct peer *p = &c->peer[node];

@@ -3,8 +3,8 @@
  * failover. */
 #include "cluster/brain.h"
 
-/* The result of a probe becomes outdated. With a long `dead`, the probe therefore begins only this long
- * before the timeout. */
+/* A probe begins at most this long before the failure timeout expires. With a long `dead`, the result of an
+ * earlier probe would be outdated by the time of the failover. */
 #define AHEAD span_s(1)
 
 static span asks_after(const struct cluster *c)
@@ -17,9 +17,9 @@ static bool is_silent(const struct cluster *c, uint8_t node)
         return !is_self(c, node) && !peer_heard_within(c, node, asks_after(c));
 }
 
-/* Returns the group's entry if another node owns the group and this node holds no part of it; otherwise NULL.
- * The node that would take over probes whether or not it is the leader, because a follower has no time left
- * after its election. */
+/* Returns the group's entry if the group could fail over to this node: another node owns it, and this node
+ * holds no part of it. Otherwise returns NULL. This node need not be the leader, because a follower that
+ * probed only after its election would delay the failover. */
 static const struct assignment *may_be_taken(const struct cluster *c, uint8_t g)
 {
         const struct assignment *a = assigned(c, g);

@@ -1,7 +1,7 @@
 /* The leader's decisions about groups (rules 11-17). Each pass compares the assignments in the replicated
  * state with the reports of the nodes and with the result of placement, and creates a new version if
  * something must change. Only one version is in flight at a time: nothing else is decided until a quorum has
- * stored it. */
+ * stored it. The exception is heal_before_commit(). */
 #include "cluster/brain.h"
 #include "cluster/detach_guard.h"
 #include "cluster/maintenance.h"
@@ -89,7 +89,7 @@ static struct assignment *edit_group(struct cluster *c, uint8_t g)
 {
         struct assignment *a = maintenance_add_group(document_edit(c), &c->settings->group[g]);
 
-        assert(a); /* The document has an entry for every group that a configuration can have. */
+        assert(a); /* The document has space for as many groups as a configuration can have. */
         if (is_lock(c, g))
                 memcpy(a->lock, c->settings->group[g].name, sizeof(a->lock));
         return a;
@@ -120,7 +120,8 @@ static void add_debt(struct cluster *c, struct assignment *a, uint8_t node, uint
              "has not confirmed that it stopped a group that was assigned to it");
 }
 
-/* Returns why the group does not go to its preferred node, or "" if it does or if that node is eligible. */
+/* Returns a phrase for the log that says why the group's preferred node is not eligible. Returns "" if that
+ * node is eligible, or if `node` is that node or NODE_NONE. */
 static const char *why_not_first(const struct cluster *c, uint8_t g, uint8_t node,
                                  char text[static NOTE_TEXT])
 {
@@ -149,9 +150,9 @@ static void give(struct cluster *c, uint8_t g, uint8_t node, enum placement_reas
              why_not_first(c, g, node, first));
 }
 
-/* Returns whether the source of a switchover has released the group. This includes a source to which the
- * group was assigned again in the meantime, and which started the new epoch in the same step in which its
- * stop ended. It could not have started any earlier (rule 12). */
+/* Returns whether the source of a switchover has released the group. If the group was assigned back to the
+ * source, the source may restart it without ever reporting the release. Holding the new epoch then proves the
+ * release, because the source cannot start that epoch before the old one has stopped (rule 12). */
 static bool from_released(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
         return peer_released(c, a->from, g, BOOT_ANY, a->from_epoch) ||
@@ -394,8 +395,9 @@ static bool make_room(struct cluster *c)
         return d->group_count < DOCUMENT_GROUPS_MAX;
 }
 
-/* The group is not placed if it has just been returned to its owner from before a network partition, runs
- * everywhere, is being migrated, or is suspended. */
+/* The group is not placed if it has just been returned to its owner from before a network partition, is being
+ * migrated, or is suspended. Nor is it placed while it runs everywhere or is changing back to a single owner.
+ * A group that is to run everywhere is still placed until no owner and no debt is left. */
 bool govern_tend(struct cluster *c, uint8_t g, const struct assignment *a)
 {
         bool everywhere = c->settings->group[g].everywhere, suspended = is_suspended(c, g);
@@ -467,9 +469,9 @@ static bool others_come_first(const struct cluster *c, uint8_t g)
         return false;
 }
 
-/* Returns whether to delay the assignment of a group without an owner, because a preferred node may be
- * starting at the same time as the leader. The wait lasts until that node has proved that it receives this
- * node's messages, which its first message does not do. */
+/* Returns whether to delay the assignment of a group without an owner, because a more preferred node may be
+ * starting at the same time as the leader. The wait ends when that node comes online, and at the latest one
+ * failure timeout after the election. */
 static bool wait_for_preferred(const struct cluster *c, const struct placement_query *q,
                                const struct placement *p)
 {
@@ -483,9 +485,9 @@ static bool wait_for_preferred(const struct cluster *c, const struct placement_q
         return false;
 }
 
-/* Returns whether to delay a move briefly after a node has become ready (rule 34). Several nodes may share
- * one network switch. When it comes back, the owner and the preferred nodes get a moment to regain their
- * carrier too. */
+/* Returns whether to delay a move briefly after the first node has become ready for a waiting group (rule
+ * 34). If a shared network switch has just come back, the owner and the preferred nodes are about to regain
+ * their carrier too, and the group should go to one of them. */
 static bool wait_for_able(struct cluster *c, const struct placement_query *q, const struct placement *p)
 {
         const struct cluster_group *lead = &c->settings->group[p->lead];
@@ -508,7 +510,7 @@ static bool wait_for_able(struct cluster *c, const struct placement_query *q, co
 }
 
 /* Returns whether the group must leave its node even if it cannot move to its target yet: it cannot stay, or
- * another group needs the capacity. This keeps two groups from waiting for each other. */
+ * another group is waiting for it to leave. This keeps two groups from waiting for each other. */
 static bool must_leave(enum placement_reason why)
 {
         return why != PLACEMENT_WANTED && why != PLACEMENT_FAILBACK;
@@ -522,8 +524,8 @@ static bool is_on(const struct cluster *c, uint64_t unit, uint8_t node)
         return true;
 }
 
-/* Returns whether a group of the unit must complete another switchover before it can move to `to` (rule
- * 16). */
+/* Returns whether any group in `unit`, a set of groups that run on the same node, must complete another
+ * switchover before it can move to `to` (rule 16). */
 static bool under_way(const struct cluster *c, uint64_t unit, uint8_t to)
 {
         for (; unit; unit &= unit - 1) {
@@ -562,7 +564,9 @@ static void place_group(struct cluster *c, const struct placement_query *q, uint
                 to = NODE_NONE;
         }
         if (p->why == PLACEMENT_WAITS && (idle || released))
-                to = NODE_NONE; /* The last owner has no priority over other nodes. */
+                /* No node is ready. Leave the group without an owner, so that the first ready node gets
+                 * it. */
+                to = NODE_NONE;
         if (idle) {
                 if (to != NODE_NONE && !wait_for_preferred(c, q, p))
                         give(c, g, to, p->why);
@@ -644,9 +648,9 @@ static bool may_govern(const struct cluster *c)
         return leads_with_lease(c) && version_equal(c->committed.version, c->state.document.version);
 }
 
-/* Applies rule 25 to a version that is not committed yet. A new leader withholds its version from a node that
- * would wrongly stop a group because of it (speak.c), so the version might never be committed unless it is
- * corrected first. */
+/* Returns groups to their owners from before a partition (rule 25) while the newest version is still
+ * uncommitted. This cannot wait for the commit. The leader withholds the version from a node that it would
+ * wrongly cause to stop a group (speak.c), so the uncorrected version might never be committed. */
 static void heal_before_commit(struct cluster *c)
 {
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
@@ -670,8 +674,9 @@ void govern(struct cluster *c)
         fencing_doubt(c);
         fencing_settle(c);
         copies_govern(c);
-        /* A silent node, with a weak vote of its own, may have taken over even the groups that this node's
-         * replicated state assigns to this node. */
+        /* After an election with a weak arbiter's vote, place nothing until earlier leases have expired. A
+         * silent node may have been a leader too, and may have taken over even the groups that are assigned
+         * to this node. */
         if (c->alone_elected && instant_before(c->now, c->take_after))
                 return;
         if (!c->state.document.maintenance)

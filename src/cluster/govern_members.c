@@ -54,9 +54,10 @@ bool govern_require_level(struct cluster *c, uint8_t level)
         return c->state.document.feature_level >= level;
 }
 
-/* Returns whether the remaining time of a timed standby or maintenance must be written again. That time is
- * kept in the replicated state, so that the next leader continues from it, and is updated whenever an eighth
- * of it has passed. */
+/* Returns whether the remaining time `left` of a timed standby or maintenance must be updated in the
+ * replicated state. The time is kept there so that the next leader can continue the countdown. It is updated
+ * whenever an eighth of it, and at least a second, has passed. *ret_passed receives the time since
+ * `since`. */
 static bool passed_an_eighth(const struct cluster *c, span left, instant since, span *ret_passed)
 {
         *ret_passed = span_between(since, c->now);
@@ -127,8 +128,9 @@ static bool may_have_left_running(const struct assignment *a, uint8_t node, uint
         return a->from == node || (a->owner == node && a->owner_boot != boot);
 }
 
-/* Rule 15: a havend feeds its watchdog although data that an earlier havend has left is in use, if its configuration lacks that
- * group. */
+/* Returns whether the node may have left a group with exclusive data running, and does not report on that
+ * group (rule 15). A havend whose configuration lacks the group keeps sending keepalives to its watchdog,
+ * although the data is still in use. */
 static bool ignores_leftover_data(const struct cluster *c, uint8_t node)
 {
         if (is_self(c, node) || c->peer[node].heard.us == 0)

@@ -1,9 +1,10 @@
 /* Processes incoming messages, and tracks which peers and links are up.
  *
- * The content of a message counts only if the message is proven. A message is proven if its echo names this
- * haven-core's incarnation, and a message that this node sent less than `dead` ago. This exposes replayed
- * messages, one-way links and packets from before this haven-core started. A message without proof shows only
- * that the peer is not silent, and triggers a reply that lets the peer prove its next message. */
+ * The content of a message counts only if the message is proven, that is, if it shows that the peer currently
+ * receives this node's messages. The proof is the message's echo, which must name a message that this
+ * haven-core sent less than `dead` ago. Replayed messages, messages over a one-way link and packets from
+ * before this haven-core started all fail that test. A message without proof shows only that the peer is not
+ * silent. It triggers a reply, which the peer can echo in its next message. */
 #include "base/duration.h"
 #include "cluster/brain.h"
 
@@ -161,8 +162,9 @@ static void hear_proven(struct cluster *c, uint8_t from, const struct message *m
                 leader_heard(c, from, m);
 }
 
-/* Returns whether a message to the peer was sent just now. If the round trip takes longer than `dead`, no
- * message is ever proven, and without this limit the nodes would answer each other's replies forever. */
+/* Returns whether a message to the peer was sent just now, in which case an unproven message gets no
+ * immediate reply. If the round trip takes longer than `dead`, no message is ever proven, and without this
+ * limit the nodes would answer each other's replies forever. */
 static bool has_just_spoken(const struct cluster *c, const struct peer *p)
 {
         const struct sent *s = sent_find(p, p->next_seq - 1);

@@ -33,7 +33,8 @@ static bool keeps_instance(const struct cluster *c, uint8_t g)
         return before < group->instances;
 }
 
-/* Returns whether this node starts an instance. An instance that is still stopping counts, so that a planned
+/* Returns whether this node starts an instance. It does so if fewer than `instances` other nodes have one or
+ * are ahead of this node in line for one. An instance that is still stopping is counted, so that a planned
  * change never exceeds the limit. */
 static bool gets_instance(const struct cluster *c, uint8_t g)
 {
@@ -59,7 +60,8 @@ bool instances_allow(const struct cluster *c, uint8_t g)
                 return true;
         if (c->tenure[g].hold != HOLD_NONE)
                 return c->state.document.maintenance || keeps_instance(c, g);
-        /* A new haven-core has not heard the other nodes yet, and does not know what they run. */
+        /* Start no instance during the first failure timeout, because a new haven-core does not know yet what
+         * the other nodes run. */
         return cluster_has_lease(c, c->now) && !c->state.document.maintenance &&
                instant_reached(c->now, instant_add(c->started, c->timing.dead)) && gets_instance(c, g);
 }

@@ -28,16 +28,17 @@ static void readmit(struct cluster *c, uint8_t from, const struct message *m)
 {
         const struct sent *heard = sent_find(&c->peer[from], m->echo.seq);
 
-        /* This node must first wait until everything that it may have promised has expired. Only the
-         * replicated state says how long that takes. The leader's permission counts only in reply to a
-         * message that was sent after the wait, because an earlier lease of the leader may depend on promises
-         * that this node has forgotten. */
+        /* This node must first wait until everything that it may have promised before losing its state has
+         * expired. The length of that wait comes from the replicated state, so the node needs that state
+         * first. The leader's permission counts only if it answers a message that this node sent after the
+         * wait. Before then, the leader's lease may depend on promises that this node has forgotten. */
         if (c->valid || !m->readmits || c->state.document.version.n == 0 || !heard ||
             instant_before(heard->at, instant_add(c->started, c->timing.wait)))
                 return;
         c->valid = true;
         c->state.term = m->term;
-        /* Whatever this node voted in this term before, it casts no further vote. */
+        /* This node may already have voted in this term. Record a vote for the leader, so that it casts no
+         * further one. */
         c->state.voted_for = from;
         note(c, NOTE_MEMBER, CODE_NODE_READMITTED, node_name(c, c->settings->self),
              "this node can vote again: its right to vote was restored in election term %u by the cluster leader %s",
@@ -53,7 +54,8 @@ static bool take_grant(struct cluster *c, struct peer *leader, const struct gran
 
         if (!g->present || !s || !c->valid || unnamed_runs(c) || !self_arranged(c, &c->state.document))
                 return false;
-        /* A version that this node does not have yet may have taken a group away from it (rule 10). */
+        /* Reject the grant until this node has the version that the grant names. That version may have taken
+         * a group away from this node (rule 10). */
         if (version_compare(c->state.document.version, g->version) < 0)
                 return false;
         c->promise.lease_end =
@@ -111,10 +113,13 @@ void follower_heard_leader(struct cluster *c, uint8_t from, const struct message
         if (m->committed.n != 0 && version_equal(m->committed, c->state.document.version) &&
             !version_equal(c->committed.version, m->committed))
                 committed(c);
-        /* A version from the leader's own term includes everything that was committed earlier. */
+        /* This node is up to date if its version is from the leader's own term, because such a version
+         * includes everything that was committed earlier. The leader must also report no newer committed
+         * version. */
         c->abreast = c->state.document.version.term == m->term &&
                      version_compare(m->committed, c->state.document.version) <= 0;
-        /* A grant that comes with a heartbeat is not the reply to this node's last acknowledgment. */
+        /* A grant ends the retransmission of this node's last acknowledgment. A grant that comes with a
+         * heartbeat does not, because it is not the reply to that acknowledgment. */
         if (take_grant(c, leader, &m->grant) && !m->wants_answer)
                 speak_answered(c, leader, sent_find(leader, m->grant.seq));
         answer(c, leader, m, first);
@@ -171,9 +176,10 @@ void document_adopt(struct cluster *c, const struct document *d, uint8_t from)
 /* Returns whether the replicated state records a failover from a node that has not confirmed its stop (rule
  * 1).
  *
- * If such a failover is not known to be committed, it may come from a leader that had already been replaced,
- * and whose successor renewed the old owner's lease. Its commit must therefore wait as long as a failover by
- * this leader would, or until the old owner reports that it has stopped the group. */
+ * If such a failover is not known to be committed, it may be the decision of a leader that had already been
+ * replaced. That leader's successor may have renewed the old owner's lease. This leader therefore does not
+ * commit the failover until the leases of earlier leaders have expired, or until the old owner reports that
+ * it has stopped the group. */
 static bool inherits_a_taking(const struct cluster *c)
 {
         const struct document *d = &c->state.document;
@@ -209,7 +215,9 @@ void leader_begin(struct cluster *c)
                 fencing_distrust(c);
         if (!c->abreast)
                 copies_doubt(c);
-        c->abreast = true; /* The replicated state records any remaining uncertainty (K3). */
+        /* The state now counts as the newest, because copies_doubt() has recorded any uncertainty in it
+         * (K3). */
+        c->abreast = true;
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
                 c->peer[i].answered = INSTANT_LONG_AGO;
                 c->peer[i].owed_grant = false;
@@ -218,7 +226,8 @@ void leader_begin(struct cluster *c)
                 c->peer[i].beat_due = c->now;
                 c->standby_since[i] = c->now;
                 c->node_maintenance_since[i] = c->now;
-                c->peer[i].fencing.off_at = c->now; /* If the node is off, it was off by this time. */
+                /* A node that is recorded as off was powered off no later than now. */
+                c->peer[i].fencing.off_at = c->now;
         }
         for (uint8_t g = 0; g < c->settings->group_count; g++)
                 c->care[g] = (struct care){.refused_node = NODE_NONE};
@@ -234,8 +243,9 @@ void leader_heard(struct cluster *c, uint8_t from, const struct message *m)
         const struct sent *s = m->answer.present ? sent_find(p, m->answer.seq) : NULL;
 
         if (peer_counts(c, from) && version_compare(p->is.newest, c->state.document.version) > 0) {
-                /* Both nodes were leaders of the same term during a network partition. The node with the
-                 * newer replicated state must lead, because it would not adopt this node's older one. */
+                /* A peer can have a newer version than the leader only if both were leaders of the same term
+                 * during a network partition. The peer must lead, because it would never adopt this node's
+                 * older version. */
                 note(c, NOTE_SPLIT, CODE_SPLIT_HEALED, node_name(c, from),
                      "reconnected after a network partition and has a newer cluster state, so this node steps down as cluster leader");
                 step_down(c, "another node has a newer cluster state");
@@ -252,10 +262,12 @@ void leader_heard(struct cluster *c, uint8_t from, const struct message *m)
         p->owed_grant |= m->wants_grant;
 }
 
-/* Schedules the grants for the followers that have acknowledged a heartbeat. Until a quorum has acknowledged
- * it, the leader's lease is still that of the previous heartbeat. If leases are shorter than two heartbeat
- * intervals, a grant from that lease would expire before the next heartbeat, so the first followers wait for
- * the quorum. */
+/* Schedules lease grants for the followers that have acknowledged a heartbeat.
+ *
+ * A grant cannot outlast the leader's own lease, and that lease is extended only when a quorum has
+ * acknowledged the heartbeat. If leases are shorter than two heartbeat intervals, a grant before that moment
+ * would expire before the next heartbeat. The followers that acknowledge first then get their grants only
+ * when the quorum is complete. */
 static void pay_grants(struct cluster *c)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++) {
@@ -282,9 +294,9 @@ void leader_by_new_voters(struct cluster *c)
 static void renew_lease(struct cluster *c)
 {
         c->lead_lease_end = instant_max(c->lead_lease_end, quorum_supports_until(c, true));
-        /* The leader's own permission to run groups, like each grant, must end within the normal lease
-         * duration (L) after it stops communicating, even if a slow arbiter supports it for longer. The vote
-         * of a node, including this node's later vote for a successor, allows only for L (rule 22). */
+        /* Extend the leader's own permission to run groups by at most the normal lease duration, even if a
+         * slow arbiter supports the leader for longer. A successor that is elected by nodes, perhaps
+         * including this one, waits only for the normal duration before it takes over (rule 22). */
         if (!unnamed_runs(c))
                 c->promise.lease_end =
                         instant_max(c->promise.lease_end,
@@ -303,7 +315,8 @@ static void renew_lease(struct cluster *c)
                      c->state.term);
                 c->quorum_told = false;
         }
-        /* A slow arbiter that is still responding gets its longer timeout. */
+        /* Step down after the failure timeout without a lease. While a slow arbiter is still responding, its
+         * own, longer timeout applies. */
         span patience = c->arbiter.silent_told ? c->timing.dead : arbiter_dead(c);
         if (span_between(c->lease_missed_since, c->now).us > patience.us)
                 step_down(
@@ -357,7 +370,8 @@ instant leases_over(const struct cluster *c, uint8_t node)
         const struct peer *p = &c->peer[node];
         instant over = instant_max(c->take_after, instant_add(p->granted_until, drifted(c->timing.margin)));
 
-        /* The node may have been a leader, with a weak vote of its own, until it was last heard. */
+        /* With a weak arbiter, the node may have been a leader itself until it fell silent. Also wait for the
+         * lease that it could have had from that time. */
         if (arbiter_kind(c) == CLUSTER_ARBITER_WEAK && p->heard.us && !p->is.left)
                 over = instant_max(over, instant_add(p->silent_from, c->timing.wait));
         return over;

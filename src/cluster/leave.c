@@ -13,7 +13,9 @@ static bool holds_nothing(const struct cluster *c)
 static bool owns_nothing(const struct cluster *c)
 {
         if (c->state.document.member[c->settings->self].detached)
-                return c->promise.detached; /* a mark that is left behind would prevent the failover */
+                /* Unless the node is detaching, wait until its mark is removed, because the mark would
+                 * prevent a failover. */
+                return c->promise.detached;
         if (c->state.document.maintenance)
                 /* In maintenance mode, the groups stay assigned to this node, because no other node takes
                  * them over. */

@@ -39,9 +39,10 @@ static bool anybody_asks(const struct cluster *c, uint8_t g)
 
 /* --- The list of locks --- */
 
-/* Returns whether a program might still rely on a lock that an earlier havend granted. The program does so
- * until its lease ends, which is within `dead` even while the timing changes. Every haven-core waits for this
- * long, because a restarted one does not know how long ago the earlier havend ended. */
+/* Returns whether a program might still rely on a lock that an earlier havend granted. Such a program keeps
+ * the lock until the lease of that havend ends, which takes at most `dead`, even while the timing changes.
+ * The wait counts from the start of this haven-core, because a restarted haven-core does not know when the
+ * earlier havend ended. */
 static bool former_lasts(const struct cluster *c)
 {
         return instant_before(c->now, instant_add(c->started, c->timing.wait));
@@ -78,8 +79,9 @@ static int add(struct cluster *c, const char *name)
         return g;
 }
 
-/* Keeps rule 12 in effect after a lock has been removed: an epoch that was sealed for any lock is sealed for
- * all future locks. This blocks nothing, because later epochs are higher than all earlier ones. */
+/* Records the sealed epoch of a lock that is being removed. Every lock that is added later starts with this
+ * epoch sealed, so an ended epoch is never accepted again (rule 12). New assignments are not blocked, because
+ * their epochs are higher than all earlier ones. */
 static void seal_for_all(struct cluster *c, struct epoch sealed)
 {
         if (epoch_compare(sealed, c->locks_sealed) > 0)

@@ -108,7 +108,9 @@ bool maintenance_stops_now(const struct cluster *c, uint8_t g)
                (c->state.document.maintenance || (is_suspended(c, g) && !dependents_hold(c, g, true)));
 }
 
-/* A node without a valid state file cannot know that it has never run the group, so it always cleans up. */
+/* Returns the initial state of a group that no haven-core of this boot has known. This is HOLD_STOPPING, so
+ * that leftover resources are stopped, unless haven has never managed the group. A node without a valid state
+ * file cannot know whether it has run the group, so it always stops them. */
 struct tenure tenure_unknown(const struct cluster *c, const struct cluster_group *group)
 {
         if (c->valid && maintenance_never_managed(group, &c->state.document))
@@ -116,8 +118,9 @@ struct tenure tenure_unknown(const struct cluster *c, const struct cluster_group
         return (struct tenure){.hold = HOLD_STOPPING, .unasked = true};
 }
 
-/* Tracks whether the state file still says that the group was never managed. tenure_unknown() trusts that
- * file, so the group must not start here until the file has been updated. */
+/* Tracks whether the state file on disk still says that haven has never managed the group. While it does, the
+ * group must not start here. After a crash, tenure_unknown() would trust that file and leave the group's
+ * resources running. */
 void maintenance_track(struct cluster *c, uint8_t g)
 {
         struct tenure *t = &c->tenure[g];
@@ -156,7 +159,9 @@ static enum order_error order_node(struct cluster *c, const struct order *o)
         return ORDER_DONE;
 }
 
-/* A command for the whole group replaces the maintenance of one of its resources, but not the other way round. */
+/* Starts or ends the maintenance of a group or of one of its resources. A command for the whole group
+ * replaces the maintenance of a single resource. A command for one resource is refused while the whole group
+ * or another resource is in maintenance. */
 static enum order_error order_group(struct cluster *c, const struct order *o)
 {
         struct assignment *a = document_group(&c->state.document, o->group);

@@ -1,9 +1,11 @@
 /* Determines which groups the cluster leaves alone because a group or a node is in maintenance.
  *
  * Such a group is called suspended: the leader does not start, stop or move it, not even when its node fails.
- * It still needs its node's lease, so no safety rule depends on maintenance. Maintenance of the whole cluster
- * (document.maintenance) is separate. The groups of a detached node are suspended too, and rule 39 does
- * depend on that (see detach.h). */
+ * The group still needs its node's lease, so no safety rule depends on maintenance. Maintenance of the whole
+ * cluster (document.maintenance) is separate.
+ *
+ * The groups of a detached node are suspended too. For them, suspension is necessary for safety, because they
+ * run without a lease (rule 39 and detach.h). */
 #pragma once
 
 #include "cluster/cluster.h"
@@ -13,8 +15,9 @@ struct suspension {
         uint8_t index; /* of the group or node that is in maintenance */
 };
 
-/* Returns why group `g` is suspended, if it is. A group is suspended if it is in maintenance, if its node is,
- * or if it must run with a group that is suspended on a node. */
+/* Returns the cause for which group `g` is suspended, or SUSPENSION_NONE. A group is suspended if it is in
+ * maintenance, or if its node is in maintenance or detached. It is also suspended if it must run on the same
+ * node as a suspended group that is assigned to a node. */
 struct suspension maintenance_suspension(const struct cluster_settings *s, const struct document *d,
                                          uint8_t g);
 /* Returns a mask in which bit i is set if group i is suspended. */

@@ -54,8 +54,8 @@ static bool has_it(const struct cluster *c, uint8_t node)
                version_compare(is->newest, c->timing_version) >= 0;
 }
 
-/* Returns whether all voters have the last timing step. A node's version only gets newer, so a node that was
- * once seen to have the step still counts. */
+/* Returns whether all voters have saved the latest step of the timing change, and know that it is committed.
+ * A node's version only gets newer, so a node that was once seen to have the step still counts. */
 static bool all_have_it(struct cluster *c)
 {
         for (uint8_t i = 0; i < c->settings->node_count; i++)
@@ -232,8 +232,9 @@ void membership_join(struct cluster *c, const struct document *d, uint8_t from)
         document_adopt(c, d, from);
 }
 
-/* Returns those of the prospective voters (`nodes`) that are online and up to date. They may include this
- * node, because a leader that was elected during the change that removed its vote remains the leader. */
+/* Returns the prospective voters in `nodes` that are online and up to date. `nodes` may include this node,
+ * because a node can be the leader without having a vote: it may have been elected during the change that
+ * removed its vote. */
 static uint64_t ready(const struct cluster *c, uint64_t nodes)
 {
         uint64_t found = 0;
@@ -281,8 +282,9 @@ static void end_change(struct cluster *c)
         leader_by_new_voters(c);
 }
 
-/* Returns whether a former voter is online but does not have the change that a weak arbiter committed in its
- * place. The leader then waits, because it will soon see whether that voter has learned of the change. */
+/* Returns whether an old voter is online but lacks the membership change, which was committed with a weak
+ * arbiter's vote in place of its own. The leader then delays the second step of the change, because that
+ * voter will soon either receive the change or go offline. */
 static bool change_is_unheard(const struct cluster *c)
 {
         for (uint8_t i = 0; c->alone.n != 0 && i < c->settings->node_count; i++)

@@ -77,8 +77,11 @@ enum copy_state {
         COPY_UNKNOWN, /* not examined yet, so no decision is based on it */
         COPY_NONE,    /* no data, and no record that the node ever had any */
         COPY_FOUND,   /* data without haven's marker: from before haven managed it, or a new copy */
-        COPY_MARKED,  /* the data has the marker of the node's last known synchronous set */
-        COPY_STALE,   /* restored, replaced, lost or foreign: it does not match the node's record (K7) */
+        /* the data has haven's marker, and the marker matches the node's last known synchronous set */
+        COPY_MARKED,
+        /* The data does not match the node's record of it: it was restored, replaced or lost, or belongs
+         * elsewhere (K7). */
+        COPY_STALE,
         COPY_STATES
 };
 
@@ -101,7 +104,7 @@ enum migration_phase {
         /* Phases of the source. */
         MIGRATION_SENDING, /* the resource may reach the target at any time */
         MIGRATION_SENT,
-        MIGRATION_FAILED,   /* the attempt is over, and the resource was still on the source afterwards */
+        MIGRATION_FAILED,   /* the attempt has failed, and the resource is still on the source */
         MIGRATION_CANCELED, /* no attempt was made, and none will be */
         /* Phases of the target. */
         MIGRATION_PREPARING,
@@ -121,15 +124,17 @@ static inline bool migration_is_incoming(enum migration_phase phase)
 struct hold {
         uint32_t group; /* text_id() of the group's name */
         enum hold_state state;
-        struct epoch epoch;  /* the epoch that is held; with HOLD_NONE, see `sealed` instead */
+        struct epoch epoch;  /* the epoch that the node holds; with HOLD_NONE, only `sealed` is meaningful */
         struct epoch sealed; /* the highest sealed epoch, which is never started again */
         bool unfit;   /* other nodes are preferred for the group; for a lock: no program there requests it */
         bool refused; /* the epoch `sealed` did not start, because another host uses the group's address */
-        /* The epoch `sealed` ended because its start failed, which counts as a failure. With HOLD_STARTED,
-         * the flag instead means that the group is restarting on that node (restart_with.c). */
+        /* This flag has two meanings. With HOLD_STARTED, the group is restarting on that node
+         * (restart_with.c). In any other state, the epoch `sealed` ended because its start failed, which
+         * counts as a failure. */
         bool start_failed;
         enum migration_phase migration;
-        struct epoch migration_epoch; /* as in struct migration; none with MIGRATION_NONE */
+        /* The target's epoch, which identifies the migration. No epoch if `migration` is MIGRATION_NONE. */
+        struct epoch migration_epoch;
 };
 
 /* The types of operator commands, which a node forwards to the leader. */
@@ -148,7 +153,8 @@ enum order_kind {
         /* Make that node's data the group's data, and accept any loss. Releases below FEATURE_COPIES do not
          * know this command. */
         ORDER_ACCEPT,
-        /* A release below FEATURE_MAINTENANCE rejects a message with one of these. */
+        /* A release below FEATURE_MAINTENANCE rejects any message that carries one of the following
+         * commands. */
         ORDER_GROUP_MAINTENANCE_ON,
         ORDER_GROUP_MAINTENANCE_OFF,
         ORDER_NODE_MAINTENANCE_ON,
@@ -157,11 +163,13 @@ enum order_kind {
 
 struct order {
         enum order_kind kind;
-        uint32_t id;       /* increases with each command of a haven-core; 0: none */
-        uint32_t group;    /* text_id() of the name; 0: none */
-        uint8_t node;      /* NODE_NONE: none */
-        span lasts;        /* duration; 0: until an operator ends it */
-        uint32_t resource; /* text_id() of the name; 0: none; only if order_is_scoped_maintenance() */
+        uint32_t id;    /* increases with each command of a haven-core; 0: none */
+        uint32_t group; /* text_id() of the name; 0: none */
+        uint8_t node;   /* NODE_NONE: none */
+        span lasts;     /* duration; 0: until an operator ends it */
+        /* text_id() of a resource's name; 0: none. Used only by the commands for which
+         * order_is_scoped_maintenance() is true. */
+        uint32_t resource;
 };
 
 static inline bool order_is_scoped_maintenance(enum order_kind kind)
@@ -187,8 +195,8 @@ struct pace_word {
 struct message {
         uint8_t from;
         uint8_t to;
-        /* text_id() of both names, which does not depend on node numbers. 0: the sender runs an older
-         * release. */
+        /* text_id() of the sender's and the receiver's name. Unlike `from` and `to`, these values do not
+         * depend on how the nodes are numbered. 0: the sender runs an older release. */
         uint32_t from_id, to_id;
         struct incarnation incarnation;
         uint32_t seq;      /* increases with each message of this incarnation to this receiver */
@@ -203,13 +211,13 @@ struct message {
         uint8_t hears;         /* bit i: the sender has recently received the receiver's messages on link i */
         /* The sender has no valid state, so its votes and acknowledgments do not count (rule 6). */
         bool invalid_voter;
-        bool leaving;  /* the sender is shutting down, so its groups must move to other nodes */
+        bool leaving;  /* the sender is shutting down, so its groups must move unless it is detached */
         bool resigned; /* the sender has resigned as the leader, so an election can start at once */
         bool leads;    /* the sender is the leader of `term` */
-        bool left;     /* the last message: the sender holds no groups and exits now */
-        bool detached; /* asks to be marked as detached, or to stay so (rule 39) */
-        /* The watchdog wait: this long after the end of the sender's last lease, its watchdog has reset the
-         * machine if it still held any resources. 0: no watchdog is armed (rule 15). */
+        bool left;     /* the last message: the sender exits now, and holds no groups unless it is detached */
+        bool detached; /* the sender asks to be, or to remain, marked as detached (rule 39) */
+        /* The watchdog wait (rule 15). If the sender still holds resources when its lease ends, its watchdog
+         * resets the machine within this time. 0: no watchdog is armed. */
         span watchdog;
         uint32_t term;
         uint8_t leader;        /* the leader of `term`; NODE_NONE: not known */
@@ -228,8 +236,8 @@ struct message {
         /* Bit i: the sender cannot run the group of hold[i] yet, because it lacks a carrier, an interface or
          * its own address. `unfit` is then set too. Older releases do not send this field. */
         uint64_t unable;
-        /* How much the sender's preference score is lowered, although it is eligible. Older releases do not
-         * send this field. */
+        /* The amount by which failing health checks lower the sender's preference score. The sender remains
+         * eligible. Older releases do not send this field. */
         uint16_t penalty;
         struct pace_word pace; /* older releases do not send this field */
         /* A lock that a program on the sender requests, and that is not in the sender's replicated state yet;

@@ -165,7 +165,8 @@ static enum readiness readiness(const struct cluster *c, uint8_t g)
             a->debt_count != 0 || c->memory.error ||
             peer_released(c, a->from, g, BOOT_ANY, a->migration.source_epoch))
                 return READY_FOR_RESTART;
-        /* A dependency with a single owner may itself be waiting for the source to stop this group. */
+        /* Use an ordinary restart if this group waits for a dependency with a single owner. That dependency
+         * may itself be waiting for the source to stop this group. */
         const struct cluster_group *provider = waits_for(c, g);
         if (provider && !provider->everywhere)
                 return READY_FOR_RESTART;
@@ -239,7 +240,8 @@ void migration_resume(struct cluster *c, uint8_t g, enum hold_state was)
         } else if (is_self(c, m->target) && was == HOLD_STOPPING) {
                 t->migration = (struct migrating){.is = *m, .expects = true};
                 if (epoch_compare(m->epoch, t->sealed) > 0)
-                        t->sealed = m->epoch; /* This tells the source not to wait for this node. */
+                        /* The sealed epoch tells the source not to wait for this node. */
+                        t->sealed = m->epoch;
         }
 }
 
@@ -254,7 +256,8 @@ void migration_settle(struct cluster *c, uint8_t g)
                 return;
         }
         if (t->hold == HOLD_NONE && (own->phase == MIGRATION_SENDING || own->phase == MIGRATION_SENT))
-                set_phase(c, g, MIGRATION_NONE); /* The release tells the other nodes all that they need. */
+                /* The source has released the group, so the other nodes no longer need its phase. */
+                set_phase(c, g, MIGRATION_NONE);
         if (a && !epoch_none(a->migration.epoch) && is_self(c, a->migration.source) && !is_recorded(c, g) &&
             own->phase != MIGRATION_SENDING && own->phase != MIGRATION_SENT)
                 *own = (struct migrating){.is = a->migration};

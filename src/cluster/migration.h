@@ -1,4 +1,5 @@
-/* Live migration (rule 37), for use in src/cluster only. */
+/* Live migration, which moves a running resource such as a virtual machine to another node without restarting
+ * it (rule 37). These functions are for use in src/cluster only. */
 #pragma once
 
 #include "cluster/brain.h"
@@ -16,18 +17,21 @@ enum migration_phase migration_reported(const struct cluster *c, uint8_t g);
 void migration_resume(struct cluster *c, uint8_t g, enum hold_state was);
 void migration_settle(struct cluster *c, uint8_t g);
 void migration_event(struct cluster *c, uint8_t g, const struct cluster_event *event);
-/* Must be called when the group is about to be stopped on this node. */
+/* Ends the target's part in a migration. Must be called when the group is about to be stopped on this
+ * node. */
 void migration_stopping(struct cluster *c, uint8_t g);
 
-/* On the source: returns whether the switchover must not stop the group now. */
+/* Returns whether this node, as the source, must keep the group running for a live migration instead of
+ * stopping it for the switchover. */
 bool migration_keeps_source(const struct cluster *c, uint8_t g);
-/* On the target, after it has started the warm part: returns whether it must not report yet that it is
- * ready. */
+/* Returns whether this node, as the target, must not yet report that its warm part is ready. That report
+ * would make the source stop the group instead of migrating it. */
 bool migration_delays_target(const struct cluster *c, uint8_t g);
-/* On the target: begins to receive the resource if that is possible. If it returns true, the caller enters
- * HOLD_STARTING. */
+/* Prepares this node, as the target, to receive the resource. Returns false if that is not possible now.
+ * After a result of true, the caller enters HOLD_STARTING. */
 bool migration_begin_receiving(struct cluster *c, uint8_t g);
-/* On the target: returns whether the start can be completed as soon as the source has released the group. */
+/* Returns whether this node, as the target, expects nothing more from the migration, and can complete the
+ * start as soon as the source has released the group. */
 bool migration_awaits_start(const struct cluster *c, uint8_t g);
 
 /* migration_govern.c */

@@ -3,8 +3,9 @@
 
 #include "base/text.h"
 
-/* Returns whether the group supports live migration. It must not depend on a group on the same node, because
- * that group stops on the source only after this group has stopped. */
+/* Returns whether the group supports live migration. A group does not if it depends on another group that
+ * must run on the same node. That other group would have to start on the target first, but it stops on the
+ * source only after this group has stopped. */
 static bool can_migrate(const struct cluster *c, uint8_t g)
 {
         const struct cluster_group *group = &c->settings->group[g];

@@ -7,7 +7,9 @@
 struct migrating {
         struct migration is;
         enum migration_phase phase;
-        bool expects;   /* target: the resource might still arrive, so a stop would prove nothing */
+        /* On the target: the resource might still arrive, so stopping the group would not prove that it is
+         * stopped. */
+        bool expects;
         bool inherited; /* source: an earlier haven-core may have begun to send */
         bool aborting;
 };

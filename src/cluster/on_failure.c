@@ -10,8 +10,9 @@ static bool has_failed_on(const struct cluster *c, uint8_t g, uint8_t node)
         return peer_present(c, node) && hold_on(c, node, g).state == HOLD_FAILED;
 }
 
-/* Returns whether the group has failed to stop on the node. A failed cleanup at havend's start (no epoch)
- * does not count, because fencing would only repeat it at every boot. */
+/* Returns whether the group has failed to stop on the node. A failure to clean up leftover resources at
+ * havend's start, which has no epoch, does not count. The cleanup would fail again after the reboot, and the
+ * node would be fenced at every boot. */
 static bool is_stuck_on(const struct cluster *c, uint8_t g, uint8_t node)
 {
         struct hold h = hold_on(c, node, g);
@@ -19,7 +20,8 @@ static bool is_stuck_on(const struct cluster *c, uint8_t g, uint8_t node)
         return peer_present(c, node) && h.state == HOLD_STUCK && !epoch_none(h.epoch);
 }
 
-/* Returns the voters that remain without `node` and without those that are being fenced. */
+/* Returns the online voters that would remain if `node` were fenced. Nodes that are fenced or being fenced
+ * are left out. */
 static uint64_t remaining(const struct cluster *c, uint8_t node)
 {
         uint64_t nodes = 0;
@@ -123,8 +125,9 @@ void on_failure_blame(struct cluster *c, uint8_t g, uint8_t node)
              group->name, node_name(c, node));
 }
 
-/* The restart is a move from the owner to itself: the owner stops the failed instance before it starts the
- * new assignment (rule 11). */
+/* Restarts a failed group that `on-failure = block` has left on its owner. The restart is recorded as a
+ * switchover from the owner to itself, so the owner stops the failed instance before it starts the new epoch
+ * (rule 11). */
 void on_failure_unblock(struct cluster *c, uint8_t g)
 {
         struct assignment *a = document_group(&c->state.document, c->settings->group[g].id);

@@ -22,7 +22,8 @@ static void order_end(struct cluster *c, uint8_t i, enum order_error error)
 
 void order_take(struct cluster *c, const struct order *order)
 {
-        /* An older release would reject the whole message as invalid. */
+        /* Refuse a command that an older release in the cluster does not know. That release would reject the
+         * whole message that carries the command. */
         if ((order->kind == ORDER_ACCEPT && !copies_in_force(c)) ||
             (order_is_scoped_maintenance(order->kind) && maintenance_is_unsupported(c))) {
                 c->todo->order[c->todo->order_count++] =
@@ -214,7 +215,8 @@ void order_heard(struct cluster *c, uint8_t from, const struct message *m)
 static void settle_own(struct cluster *c)
 {
         if (c->role != ROLE_LEADER) {
-                /* The next leader may lack the change, so the command is sent again. */
+                /* If this node applied the command as the leader, the next leader may lack the change. Treat
+                 * the command as not applied, so that it is sent again. */
                 c->order_applied = false;
                 return;
         }

@@ -62,12 +62,13 @@ static uint64_t root(uint64_t x)
         return r;
 }
 
-/* Returns the statistics of a source over all periods, for expected().
+/* Returns the statistics of a source over all periods. expected() derives the worst expected delay from them
+ * as follows.
  *
  * The maxima of the rounds are assumed to follow a Gumbel distribution, whose tail resembles that of idle
  * networks and schedulers. Ten years have 3e7 rounds, so once in that time a round's maximum is 13 standard
- * deviations above the mean. A heavier tail shows up as a single outlier, so twice the worst delay is
- * expected too. */
+ * deviations above the mean. If the real tail is heavier, it first shows up as a single outlier. The estimate
+ * is therefore at least twice the worst delay that has been seen. */
 static struct pace_spell whole(const struct pace_source *s, uint32_t at)
 {
         struct pace_spell all = {.worst = s->worst, .node = s->node, .when = s->when};
@@ -121,10 +122,12 @@ struct pace_view pace_look(const struct pace *p)
         return v;
 }
 
-/* Each heartbeat costs CPU time. Ten per second suffice if lost messages are retransmitted before the leases
- * expire, which is possible from PACE_CHEAP on. Otherwise the interval is a fifth of `dead`, as in a manual
- * configuration, and at most 100 ms. It stays at 20 ms or more for as long as four intervals fit into
- * `dead`. */
+/* Returns the heartbeat interval for the failure timeout `dead`. Each heartbeat costs CPU time, so the
+ * interval is as long as is safe.
+ *
+ * If `dead` is at least PACE_CHEAP, a lost message can be retransmitted before the leases expire, and 100 ms
+ * suffices. Without retransmission, the interval is a fifth of `dead`, as in a manual configuration. It is at
+ * most 100 ms, and at least the smaller of 20 ms and a quarter of `dead`. */
 span pace_heartbeat(span dead, bool repeats)
 {
         if (repeats && dead.us >= PACE_CHEAP.us)

@@ -13,17 +13,20 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define PACE_LINKS   8
-#define PACE_SELF    PACE_LINKS       /* the node itself ran late: it lacked the CPU, or was busy */
-#define PACE_ARBITER (PACE_LINKS + 1) /* a strong arbiter replied late */
+#define PACE_LINKS 8
+/* source of delay: the node itself ran late, because it lacked the CPU or was busy */
+#define PACE_SELF    PACE_LINKS
+#define PACE_ARBITER (PACE_LINKS + 1) /* source of delay: a strong arbiter replied late */
 #define PACE_SOURCES (PACE_LINKS + 2)
 
 #define PACE_MOST  span_s(1)    /* the longest `dead` that tuning chooses */
 #define PACE_CHEAP span_ms(170) /* the shortest `dead` for which ten heartbeats a second suffice */
 
-#define PACE_ROUND  span_s(10) /* only the worst delay of each round counts */
+#define PACE_ROUND  span_s(10) /* length of a round; only the worst delay of each round counts */
 #define PACE_ENOUGH 12         /* rounds that are needed before low delays are trusted */
-#define PACE_SPELLS 32         /* periods of PACE_SPELL rounds; eight days in all, to cover a weekly backup */
+/* Number of periods that are kept, each of PACE_SPELL rounds. Together they cover eight days, so that they
+ * include the load of a weekly backup. */
+#define PACE_SPELLS 32
 #define PACE_SPELL  2160
 
 /* Statistics for one period of PACE_SPELL rounds (six hours). */
@@ -53,7 +56,7 @@ struct pace {
 struct pace_view {
         bool young;     /* too few rounds have been measured to trust low delays */
         span needs;     /* the delay that is expected once in ten years */
-        span without;   /* the same, without the worst source */
+        span without;   /* the same as `needs`, but ignoring the worst source of delay */
         uint8_t source; /* the worst source */
         uint8_t node;   /* the node at the other end of that link */
         span late;      /* the worst delay of that source */
@@ -73,8 +76,8 @@ struct pace_view pace_look(const struct pace *p);
 span pace_heartbeat(span dead, bool repeats);
 /* Returns whether leases survive a delay of `late` in addition to one lost heartbeat. */
 bool pace_bears(const struct timing *t, span late);
-/* Returns the shortest `dead` from `least` on that tolerates a delay of `needs` plus 25%, or `most` if none
- * does. */
+/* Returns the shortest `dead` between `least` and `most` that tolerates a delay of `needs` plus 25%. Returns
+ * `most` if none does. */
 span pace_shortest(span needs, span least, span most, bool repeats);
 /* Returns the next value of `dead`, whose current value is `now`. The value rises at once as far as
  * necessary. It falls by one step at a time, only if `calm` is set, and only if the lower value tolerates

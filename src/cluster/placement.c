@@ -102,8 +102,9 @@ struct unit {
 /* The groups on each node while the units are placed one after another. */
 struct seating {
         const struct placement_query *q;
-        uint64_t placed[CLUSTER_NODES_MAX];  /* groups that this computation has placed there */
-        uint64_t sitting[CLUSTER_NODES_MAX]; /* groups not placed yet, whose eligible owner is this node */
+        uint64_t placed[CLUSTER_NODES_MAX]; /* groups that this computation has placed there */
+        /* groups that are not placed yet, and whose current owner is this node and is still eligible */
+        uint64_t sitting[CLUSTER_NODES_MAX];
         uint8_t unit_count;
         struct unit unit[CLUSTER_GROUPS_MAX];
 };
@@ -381,7 +382,8 @@ static void place_unit(struct seating *s, const struct unit *u, struct placement
                 ret[__builtin_ctzll(left)] = p;
 }
 
-/* A suspended group keeps its share of the node's capacity, whatever its priority is. */
+/* Places a suspended group on its current owner, unless that node is offline. The group thus keeps its share
+ * of the node's capacity, whatever its priority is. */
 static struct placement keep_in_place(struct seating *s, uint8_t g)
 {
         const struct assignment *a = assigned(s->q, g);

@@ -21,15 +21,17 @@ enum place {
         PLACE_LEAVING,
         PLACE_STANDBY,
         PLACE_MAINTENANCE,
-        PLACE_NO_VOTE,   /* not a valid voter, for example because it has lost its state */
-        PLACE_UNKNOWN,   /* the node's configuration does not have the group */
-        PLACE_FAILED,    /* the group has failed there; `haven clear` removes the record */
-        PLACE_STOPPED,   /* the group failed on another node, and has `on-failure = stop` */
-        PLACE_COMPANY,   /* an `everywhere` group that this group needs has failed there */
-        PLACE_ELSEWHERE, /* not in the group's list of nodes; can occur for a group in a unit */
-        PLACE_REFUSED,   /* another host uses the group's address; the start is retried soon */
-        PLACE_UNFIT,     /* degraded but usable: a node health check is failing, or a disk is full */
-        PLACE_UNABLE,    /* not ready yet: it lacks a carrier, an interface or its own address */
+        PLACE_NO_VOTE, /* not a valid voter, for example because it has lost its state */
+        PLACE_UNKNOWN, /* the node's configuration does not have the group */
+        PLACE_FAILED,  /* the group has failed there; `haven clear` removes the record */
+        PLACE_STOPPED, /* the group failed on another node, and has `on-failure = stop` */
+        PLACE_COMPANY, /* an `everywhere` group that this group needs has failed there */
+        /* The node is not in the group's list. It may still be considered, for another group of the same
+         * unit. */
+        PLACE_ELSEWHERE,
+        PLACE_REFUSED, /* another host uses the group's address; the start is retried soon */
+        PLACE_UNFIT,   /* degraded but usable: a node health check is failing, or a disk is full */
+        PLACE_UNABLE,  /* not ready yet: it lacks a carrier, an interface or its own address */
         /* The remaining values are for groups with replicated data. */
         PLACE_COPY,     /* the node's copy is not up to date */
         PLACE_LOOKING,  /* the node has not examined its data yet; treated as PLACE_UNABLE */

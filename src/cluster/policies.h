@@ -15,14 +15,14 @@ bool restart_with_delays_stop(const struct cluster *c, uint8_t provider);
 void restart_with_announce(struct cluster *c, uint8_t provider);
 
 /* instances.c */
-/* Returns whether the limit lets this node keep or start its instance. */
+/* Returns whether the setting `instances` lets this node keep or start its instance of the group. */
 bool instances_allow(const struct cluster *c, uint8_t g);
 
 /* on_failure.c */
 /* Applies `on-failure` when the leader learns that the group has failed while running on the node. */
 void on_failure_blame(struct cluster *c, uint8_t g, uint8_t node);
-/* Returns whether a failed stop counts as a failure, so that the group does not return to the node after it
- * was fenced. */
+/* Returns whether the group has failed to stop on the node, and has `on-stop-failure = fence`. The leader
+ * then records a failure, so that the group does not return to the node after the node has been fenced. */
 bool on_failure_blames_stuck(const struct cluster *c, uint8_t g, uint8_t node);
 /* Returns whether the failed group stays on its owner until an operator acts. */
 bool on_failure_blocks(const struct cluster *c, uint8_t g, const struct assignment *a);

@@ -11,7 +11,8 @@
 
 #define REGISTER_MAGIC   0x48565247u /* "HVRG" */
 #define REGISTER_VERSION 1
-#define REGISTER_LIFE    1 /* constant, because the key itself shows whether the state was lost */
+/* The witness's `life` is constant here, because the key itself shows whether the state was lost. */
+#define REGISTER_LIFE 1
 
 /* Minimum time between two moves out of the quiet key by a candidate. A leader that is still running moves
  * the value back at once. */
@@ -83,7 +84,7 @@ bool register_observed(struct register_arbiter *r, instant now, int64_t revision
         if (!r->seen || there != r->there || was_voter != r->kept.voter)
                 r->first_seen = now;
         if (!r->seen || there != r->there || renewal != r->renewal)
-                r->renewed = now; /* The renewal happened at some earlier time. */
+                r->renewed = now; /* The renewal happened earlier. Dating it now never overstates its age. */
         r->renewal = renewal;
         r->revision = revision;
         r->quiet = there && quiet;
@@ -102,9 +103,10 @@ static uint64_t new_renewal(const struct register_arbiter *r, const struct witne
         return renewal != r->renewal ? renewal : renewal + 1;
 }
 
-/* Returns whether to move the value out of the quiet key. A candidate must do so, because it cannot see
- * renewals by reading, and one may have happened just now. A holder that no longer needs the arbiter, or a
- * leader with a lease without it, also does so, which saves the next candidate the delay. */
+/* Returns whether to move the value out of the quiet key, so that renewals become visible again. A candidate
+ * must do so, because it cannot see renewals by reading, and one may have happened just now. A node that no
+ * longer needs the arbiter's vote also does so if it made the last renewal or is the leader. That saves the
+ * next candidate the delay. */
 static bool must_wake(const struct register_arbiter *r, instant now, const struct witness_question *q)
 {
         if (!r->quiet)
@@ -115,9 +117,11 @@ static bool must_wake(const struct register_arbiter *r, instant now, const struc
 }
 
 /* Returns whether a read renews this node's lease. If the value is still as this node wrote it, no other node
- * can have been elected, because that would have changed the value. A restored backup may have undone such a
- * change, so the last confirmation must be less than `dead` ago. A leader that was elected in that time has
- * taken over no group yet, and will detect the old copy (rule 6). */
+ * can have been elected, because that would have changed the value.
+ *
+ * A restore of etcd from a backup could have undone such a change. This node must therefore have last
+ * confirmed the value less than `dead` ago. A leader that was elected within that time has taken over no
+ * group yet, and will detect the restore (rule 6). */
 static bool goes_on_quietly(const struct register_arbiter *r, instant now, const struct witness_question *q)
 {
         return r->quiet && r->renewed_of == q->from && r->renewal == r->ours &&
@@ -137,8 +141,9 @@ enum register_verdict register_judge(struct register_arbiter *r, instant now, in
         w->renewed_of = r->renewed_of;
         asked.life = REGISTER_LIFE;
         asked.seq = 1;
-        /* Rule 6: the time of the request is known here, so no further proof is needed that it was made after
-         * the wait. */
+        /* An arbiter without state may be readmitted only by a request that was made after a wait of `dead`
+         * (rule 6). A real witness proves this with a new `life`. Here the time of the request is known, and
+         * is checked directly. */
         w->waited = true;
         asked.without &= span_between(r->first_seen, asked_at).us >= timing_stretched(q->dead).us;
         (void)witness_judge(w, now, &asked, ret_answer);

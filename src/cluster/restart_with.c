@@ -1,8 +1,9 @@
 /* The setting `restart-with`: a group is restarted when a group that it depends on restarts or moves.
  *
- * This file calls the first group the dependent, and the second its provider. The dependent's node stops the dependent. The
- * leader then assigns it again, and it starts when its providers have started. No safety rule depends on this file. A node that
- * merely cannot hear a provider's node stops nothing. */
+ * This file calls the first group the dependent, and the second its provider. The dependent's node stops the
+ * dependent. The leader then assigns the dependent again, and it starts when its providers have started. A
+ * node does not stop a dependent merely because it cannot reach the provider's node. No safety rule depends
+ * on this file. */
 #include "cluster/brain.h"
 #include "cluster/policies.h"
 
@@ -18,9 +19,10 @@ static bool is_restarting(const struct hold *h)
         return h->state == HOLD_STARTED && h->start_failed;
 }
 
-/* Returns where the provider is running. The target of a switchover may still decline, so the old owner
- * counts until the target is ready. A target that this node cannot reach counts as ready; otherwise the old
- * owner would wait for this node's dependents forever. */
+/* Returns where the provider is running. During a switchover, this is the old owner until the target has
+ * begun to start the provider, because the target may still decline. `moving` is set as soon as the target is
+ * ready. A target that this node cannot reach is treated as ready; otherwise the old owner would wait forever
+ * for this node's dependents to stop. */
 static struct service service_of(const struct cluster *c, uint8_t provider)
 {
         const struct assignment *a =
@@ -107,7 +109,7 @@ static const char *restart_reason(struct cluster *c, uint8_t g)
 {
         struct providers *known = &c->tenure[g].providers;
 
-        /* A new haven-core does not know at first which version of the replicated state is committed. */
+        /* Do nothing while no committed version is known, as is the case at first in a new haven-core. */
         if (!c->settings->group[g].restart_with || is_unmanaged_on(c, g, c->settings->self) ||
             c->committed.version.n == 0)
                 return NULL;
@@ -121,8 +123,9 @@ static const char *restart_reason(struct cluster *c, uint8_t g)
                         return "a group that it depends on is moving to another node (setting 'restart-with')";
         }
         struct providers now = restart_with_providers(c, g);
-        /* The set of providers differs if a reload has changed the setting, or if this haven-core has adopted
-         * the group. */
+        /* If the set of providers has changed, the recorded epochs cannot be compared, so record the present
+         * ones. This happens if a reload has changed the setting, or if this haven-core has adopted the
+         * group. */
         if (now.groups != known->groups)
                 *known = now;
         return now.epochs == known->epochs
@@ -157,13 +160,15 @@ bool restart_with_delays_stop(const struct cluster *c, uint8_t provider)
 {
         const struct assignment *a = assigned(c, provider);
 
-        /* After a split brain, the owner is already running the provider, and the dependents keep using that instance. */
+        /* Do not wait if the owner is already running the provider, as it is after a split brain. The
+         * dependents keep using that instance. */
         if (a->owner != NODE_NONE && hold_on(c, a->owner, provider).state >= HOLD_STARTING)
                 return false;
         return has_dependent_in(c, provider, 1U << HOLD_STARTING | 1U << HOLD_STARTED | 1U << HOLD_STOPPING);
 }
 
-/* A restart can be over before a heartbeat gets through, so the node reports it until the dependents have begun to stop. */
+/* Decides whether this node tells its peers that the provider is restarting. A restart can be over before a
+ * heartbeat gets through, so the node keeps reporting it until the dependents have begun to stop. */
 void restart_with_announce(struct cluster *c, uint8_t provider)
 {
         struct tenure *t = &c->tenure[provider];

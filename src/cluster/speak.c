@@ -74,7 +74,7 @@ static span pace_to(const struct cluster *c, uint8_t to, instant now)
 
         if (c->role == ROLE_CANDIDATE)
                 return t->again;
-        /* Wait for longer than one interval, so that the leader's heartbeat comes first. */
+        /* A valid voter waits for longer than one interval, so that the leader's heartbeat comes first. */
         if (follows(c, to))
                 return span_min(span_us(t->heartbeat.us * 3 / 2),
                                 c->valid ? span_add(t->heartbeat, span_times(t->again, 2))
@@ -139,15 +139,16 @@ static void say_grant(struct cluster *c, instant now, uint8_t to, struct grant *
         if (c->role != ROLE_LEADER || length.us <= 0 || p->answered.us == 0 || !peer_counts(c, to) ||
             p->is.term != c->state.term)
                 return;
-        /* The grant names the newest version, even if it is not committed (rule 10). That version may
-         * reassign a group that the peer's version still assigns to the peer, and it was created after all
-         * leases under the older version had expired. */
+        /* The grant names the newest version, even if it is not committed (rule 10). That version may have
+         * taken a group from the peer, on the assumption that all of the peer's leases had expired. The peer
+         * must therefore not get a new lease until it has that version. */
         *g = (struct grant){.present = true,
                             .seq = p->proven_seq,
                             .length = length,
                             .version = c->state.document.version};
-        /* The peer measures the lease from when it sent its message, which was before that message arrived
-         * here. Further heartbeats to a silent node therefore do not extend its lease. */
+        /* Record when this lease ends at the latest. The peer measures the lease from when it sent its last
+         * message, which was before that message arrived here (`heard`). Further heartbeats to a silent node
+         * therefore do not extend its lease. */
         p->granted_until =
                 instant_max(p->granted_until,
                             instant_add(p->heard, span_us(length.us + length.us * 2 * DRIFT_PERCENT / 100)));
@@ -251,8 +252,9 @@ void speak_answered(const struct cluster *c, struct peer *p, const struct sent *
                 p->way = span_between(s->at, c->now);
 }
 
-/* Schedules a retransmission in case the message gets no reply. There is none if the peer has been silent for
- * longer than a lease lasts. */
+/* Schedules a retransmission in case the message gets no reply, if the timing enables retransmission. A
+ * leader stops retransmitting when the peer has not acknowledged anything for the failure timeout. A follower
+ * stops when its own lease has expired. */
 static void expect_answer(struct cluster *c, instant now, uint8_t to, const struct message *m)
 {
         struct peer *p = &c->peer[to];

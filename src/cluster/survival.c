@@ -52,9 +52,9 @@ static bool arbiter_present(const struct cluster *c, instant now)
                span_between(c->arbiter.answered, now).us < patience.us;
 }
 
-/* Returns whether to count a weak arbiter's vote. A weak arbiter votes for any node that asks, in place of
- * half of the nodes. That assumption is dropped if this node has no leader and no lease, and either was
- * refused or has waited for longer than a failover takes. */
+/* Returns whether the status counts a weak arbiter's vote as available. A weak arbiter normally votes for any
+ * node that asks, so the vote is assumed while this node has a leader or a lease. Without either, the vote is
+ * not counted if the arbiter has refused it, or if this node has waited for longer than a failover takes. */
 static bool weak_vote_expected(const struct cluster *c, instant now)
 {
         instant since = instant_max(c->promise.lease_end, c->started);

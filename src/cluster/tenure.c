@@ -4,8 +4,9 @@
  *     NONE -> WARM -> STARTING -> STARTED -> STOPPING -> NONE
  *                                    |-> FAILED --^ |-> STUCK (a stop failed, and is retried)
  *
- * An epoch is sealed before its stop begins, and is never started again (rule 12). Without a lease, the node
- * holds no exclusive resources, whatever the replicated state says. */
+ * An epoch is sealed before its stop begins, and is never started again (rule 12). When its lease expires,
+ * the node stops its exclusive resources, whatever the replicated state says, unless the node is detached
+ * (rule 39). */
 #include "cluster/brain.h"
 #include "cluster/migration.h"
 #include "cluster/policies.h"
@@ -15,7 +16,8 @@
 #include <assert.h>
 #include <string.h>
 
-#define STUCK_RETRY_S 10 /* an operator may have fixed the cause of a failed stop by then */
+/* seconds before a failed stop is retried; an operator may have fixed the cause by then */
+#define STUCK_RETRY_S 10
 
 static const char *name_of(const struct cluster *c, uint8_t g)
 {
@@ -29,7 +31,7 @@ static bool have_lease(const struct cluster *c)
 
 #define TO(hold) (1U << (hold))
 
-/* The permitted state transitions. Once a stop has begun, it can only complete (rules 12 and 18). */
+/* The permitted state transitions. A stop that has begun is never undone (rules 12 and 18). */
 static const unsigned next_holds[] = {
         [HOLD_NONE] = TO(HOLD_WARM) | TO(HOLD_STARTING),
         [HOLD_WARM] = TO(HOLD_WARM) | TO(HOLD_STARTING) | TO(HOLD_STOPPING) | TO(HOLD_STUCK) | TO(HOLD_NONE),
@@ -58,8 +60,8 @@ static uint64_t databases_with(const struct cluster *c, uint8_t g)
         return found;
 }
 
-/* Returns whether the target of a switchover is not ready yet. A group is not ready before its database
- * is. */
+/* Returns whether this node, as the target of a switchover, is still preparing the group or a database that
+ * must run on the same node. */
 static bool is_warming(const struct cluster *c, uint8_t g)
 {
         for (uint64_t left = databases_with(c, g) | 1ULL << g; left; left &= left - 1) {
@@ -82,8 +84,8 @@ static bool declines(const struct cluster *c, uint8_t g)
         return false;
 }
 
-/* Returns this node's report on the group. A warm part that is not ready, or is only stopping, is reported as
- * HOLD_NONE. */
+/* Returns this node's report on the group. The state is reported as HOLD_NONE while the warm part is not
+ * ready, and also during a stop once nothing exclusive is left running. */
 struct hold tenure_hold(const struct cluster *c, uint8_t g)
 {
         const struct tenure *t = &c->tenure[g];
@@ -121,7 +123,8 @@ void tenure_stop(struct cluster *c, uint8_t g, const char *why)
         t->stop_why = why;
         set_hold(c, g, HOLD_STOPPING);
         migration_stopping(c, g);
-        t->unasked = t->migration.expects; /* rule 37 */
+        /* The stop is deferred while a migrated resource may still arrive (rule 37). */
+        t->unasked = t->migration.expects;
         act(c, t->unasked ? ACTION_STOP_LATER : ACTION_STOP, g, t->epoch, false);
 }
 
@@ -244,9 +247,9 @@ static void tell_blocked(struct cluster *c, uint8_t g, const struct assignment *
              advice);
 }
 
-/* Returns whether the start must wait for `ungated-wait` (rule 29). Without the eBPF lease filter, an owner
- * on which all of haven hangs keeps a virtual IP until the address lifetime expires, which is later than its
- * lease. The leader waited only for the lease, so this wait counts from when this node learned of the
+/* Returns whether the start must wait for `ungated-wait` (rule 29). If haven hangs on an old owner without
+ * the eBPF lease filter, that node keeps its virtual IP after the lease has ended, until the address lifetime
+ * expires. The leader has waited only for the lease. The additional wait starts when this node learns of the
  * failover. */
 static bool lifetime_runs(struct cluster *c, uint8_t g, const struct assignment *a)
 {
@@ -273,8 +276,8 @@ static void start(struct cluster *c, uint8_t g, const struct assignment *a)
         if (obstacle && (a->from == NODE_NONE || !peer_present(c, a->from)))
                 tell_blocked(c, g, a, obstacle);
         if (obstacle || waits_for(c, g) || waits_for_storage(c, g) || lifetime_runs(c, g, a)) {
-                /* A node that is the source of its own move must report HOLD_NONE, so it must not start the
-                 * warm part. */
+                /* Start the warm part while waiting, unless this node is also the source of the move. The
+                 * source must report HOLD_NONE to prove its release. */
                 if (t->hold == HOLD_NONE && a->from != NODE_NONE && !is_self(c, a->from)) {
                         t->warm_ready = false;
                         set_hold(c, g, HOLD_WARM);
@@ -498,7 +501,7 @@ void tenure_settle(struct cluster *c)
                 migration_settle(c, g);
         ask_for_stops(c);
         if (!self_arranged(c, &c->state.document))
-                return; /* This node's index means another node in the replicated state. */
+                return; /* This node's index belongs to a different node in the replicated state. */
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
                 if (is_lock(c, g))
                         lock_settle(c, g);

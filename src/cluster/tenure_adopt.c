@@ -15,9 +15,9 @@ static bool known_to_this_boot(const struct cluster *c, uint32_t group)
  * the stops that had begun. */
 void tenure_adopt(struct cluster *c)
 {
-        /* A report from this boot counts as a release of everything that earlier boots held (rule 13).
-         * Leftover resources must therefore be stopped before the group can be assigned. The first haven-core
-         * whose configuration has the group does this. */
+        /* When this boot reports that it does not hold a group, the other nodes conclude that earlier boots
+         * have released the group too (rule 13). Leftover resources must therefore be stopped before that
+         * report. The first haven-core whose configuration has the group does this. */
         for (uint8_t g = 0; g < c->settings->group_count; g++)
                 if (!known_to_this_boot(c, c->settings->group[g].id)) {
                         c->tenure[g] = tenure_unknown(c, &c->settings->group[g]);

@@ -17,14 +17,16 @@ span timing_stretched(span x)
         return span_us((x.us * (100 + DRIFT_PERCENT) + 99 - DRIFT_PERCENT) / (100 - DRIFT_PERCENT));
 }
 
-/* Solves L / (1 - rho) + M <= D / (1 + rho) for L. */
+/* Returns the longest lease that, together with the margin, ends before any node's failure timeout does,
+ * despite clock drift. It solves L / (1 - rho) + M <= D / (1 + rho) for L. */
 static span lease_within(span dead, span margin)
 {
         return span_us(span_sub(shrunk(dead), margin).us * (100 - DRIFT_PERCENT) / 100);
 }
 
-/* Divides up the time between an unanswered heartbeat and the end of the leases. The heartbeat is
- * retransmitted first. The remaining time is for asking the arbiter or for electing another leader. */
+/* Adjusts the timing for leases that are shorter than two heartbeat intervals. When a heartbeat goes
+ * unanswered, the time until the leases end is used first to retransmit the heartbeat. The remaining time is
+ * for asking the arbiter or for electing another leader. */
 static void ask_again(struct timing *t)
 {
         span rest = span_sub(t->lease, t->heartbeat);
@@ -42,11 +44,13 @@ struct timing timing_derive(span heartbeat, span dead)
 
         t.margin = span_us(dead.us / 10);
         t.lease = lease_within(dead, t.margin);
-        /* Use 2.2 H, or less if a new leader could otherwise not renew the leases before they expire. */
+        /* The election timeout is 2.2 heartbeat intervals. It is shorter if a new leader could otherwise not
+         * renew the leases before they expire. */
         t.election =
                 span_min(span_us(heartbeat.us * 22 / 10), span_sub(t.lease, span_us(heartbeat.us * 6 / 10)));
         t.stagger = span_us(heartbeat.us / 5);
-        /* Use 2.5 H, or less if a reply within one H could otherwise not renew the lease in time. */
+        /* The arbiter is asked after 2.5 heartbeat intervals. It is asked earlier if a reply that takes one
+         * interval would otherwise come too late to renew the lease. */
         t.arbiter_after = span_min(span_us(heartbeat.us * 5 / 2), span_sub(t.lease, heartbeat));
         if (t.lease.us < heartbeat.us * 2)
                 ask_again(&t);

@@ -15,14 +15,16 @@
 #define DRIFT_PERCENT 1
 
 struct timing {
-        span heartbeat;       /* H: heartbeat interval */
-        span dead;            /* D: failure timeout, after which a silent node's promises have expired */
-        span lease;           /* L: lease duration, measured from when the lease was requested */
-        span margin;          /* M: time for releasing all resources after the lease has expired */
-        span election;        /* E: how long a leader must be silent before another may be elected */
-        span stagger;         /* S: delay between candidates with consecutive node indices */
-        span again;           /* R: retransmission interval; equal to H if there is no retransmission */
-        span apart;           /* message interval between nodes that do not acknowledge each other */
+        span heartbeat; /* H: heartbeat interval */
+        span dead;      /* D: failure timeout, after which a silent node's promises have expired */
+        span lease;     /* L: lease duration, measured from when the lease was requested */
+        span margin;    /* M: time for releasing all resources after the lease has expired */
+        span election;  /* E: how long a leader must be silent before another may be elected */
+        span stagger;   /* S: delay between candidates with consecutive node indices */
+        span again;     /* R: retransmission interval; equal to H if there is no retransmission */
+        /* Interval between messages to a peer with which this node exchanges no acknowledgments, such as
+         * between two followers. */
+        span apart;
         span arbiter_after;   /* how long a voter must be silent before the arbiter replaces it */
         span wait;            /* D plus the allowance for clock drift */
         span failback_settle; /* how long a node must have been healthy before groups return to it */
@@ -43,8 +45,8 @@ bool timing_possible(span heartbeat, span dead, span lease_dead);
  * means that it has none. */
 span timing_arbiter_lease(const struct timing *t, span arbiter_dead);
 
-/* Returns x(1+rho)/(1-rho). When this much time has passed on one clock, at least `x` has passed on every
- * other clock. */
+/* Returns x(1+rho)/(1-rho), where rho is the maximum clock drift. When this much time has passed on one
+ * clock, at least `x` has passed on every other clock. */
 span timing_stretched(span x);
 
 /* Returns whether nodes retransmit unanswered messages before the next heartbeat is due. */

@@ -387,7 +387,7 @@ static void tell_unconfirmed(const struct cluster *c, uint8_t g, const struct de
 }
 
 /* Explains that a group that is changing to `everywhere` waits for its former owner to stop it. Returns false
- * if it does not. */
+ * if the group is not waiting for that. */
 static bool tell_owed(const struct cluster *c, uint8_t g, const struct assignment *a, struct state_reason *r)
 {
         if (everywhere_may_begin(a))

@@ -103,7 +103,9 @@ static instant supports_until(const struct cluster *c, uint64_t set, bool with_a
 
         for (uint8_t i = 0; i < c->settings->node_count; i++)
                 if (set & 1ULL << i)
-                        /* This node's own vote must not shorten a longer lease from the arbiter. */
+                        /* Collect the time until which each voter supports this leader. This node supports
+                         * itself from now on. Its entry uses the arbiter's lease duration, so that it does
+                         * not shorten a longer lease from a slow arbiter. */
                         at[n++] = is_self(c, i) ? instant_add(c->now, needed == 1 ? lease : arbiter_lease(c))
                                                 : lease_end(c->peer[i].answered, lease);
         if (with_arbiter && arbiter_is_strong(c) && has_arbiter(c, set))

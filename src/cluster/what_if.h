@@ -7,13 +7,15 @@
 struct what_if {
         uint64_t lost;    /* bit i: node i fails */
         uint64_t standby; /* bit i: node i is put in standby */
-        uint8_t group;    /* this group and its unit move to `to`; CLUSTER_GROUPS_MAX: none */
+        /* index of a group to move to `to`, with the groups that run with it; CLUSTER_GROUPS_MAX: none */
+        uint8_t group;
         uint8_t to;
 };
 
-/* Repeats placement until no group moves, because each move may free capacity for another. Fills one entry of
- * `ret_group` for each group in the settings, with the reason for its move. If `ret_place` is not NULL, it
- * receives the eligibility of what->to for what->group. */
+/* Computes where the groups would run in the situation `what`. Placement is repeated until no group moves,
+ * because each move may free capacity for another. Fills one entry of `ret_group` for each group in the
+ * settings, with the reason for its move. If `ret_place` is not NULL, it receives the eligibility of the node
+ * what->to for the group what->group. */
 void what_if(const struct cluster *c, const struct what_if *what,
              struct placement ret_group[static CLUSTER_GROUPS_MAX], enum place *ret_place);
 

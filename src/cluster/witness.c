@@ -118,10 +118,12 @@ static void notice_older(struct witness *w, instant now, const struct witness_qu
         w->renewed = INSTANT_LONG_AGO;
 }
 
-/* Ends the wait of a witness without state (rule 6). Everything that it may have promised has expired after
- * `dead`. Until then, a leader's lease may still depend on voters that have since elected another leader with
- * this witness's forgotten vote. Only requests sent after the wait therefore count, and they prove this by
- * naming a new `life`. */
+/* Ends the wait of a witness that has lost its state, after which a leader may readmit it (rule 6).
+ *
+ * The witness may have forgotten a vote with which another leader was elected. The lease of the previous
+ * leader can remain valid for up to `dead` after that vote, and that leader must not readmit the witness.
+ * Only requests that were sent after the wait therefore count. The witness changes `life` here, so that it
+ * can recognize them. */
 static void wait_out(struct witness *w, instant now, const struct witness_question *q)
 {
         span silence = span_us(q->dead.us + q->dead.us * 2 * DRIFT_PERCENT / 100);

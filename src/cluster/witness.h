@@ -29,7 +29,9 @@ void witness_kept_copy(struct witness_kept *to, const struct witness_kept *from)
 struct witness {
         bool dirty;    /* `kept` has unsaved changes, and no answer may be sent until they are on disk */
         uint64_t life; /* random ID of this run; a request repeats it to prove that it is recent */
-        bool older;    /* `kept` was older than what the witness had reported, and was discarded */
+        /* The witness has discarded `kept`, because that state was older than what the witness had reported
+         * before. */
+        bool older;
         /* The witness has no state, and has waited until all of its earlier promises have expired. `life` was
          * changed at the end of the wait. */
         bool waited;
@@ -71,7 +73,9 @@ struct witness_answer {
         enum arbiter_ask ask;
         uint32_t term;
         uint64_t life;
-        bool again; /* the request named another `life` and was ignored; repeat it with this one */
+        /* The request was ignored, because it did not name the witness's current `life`. The requester must
+         * repeat it with the `life` of this answer. */
+        bool again;
         bool yes, lost, older;
         uint8_t storage_error; /* errno with which the witness could not store a vote; for messages only */
         uint32_t known;

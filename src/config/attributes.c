@@ -18,7 +18,8 @@ enum { LESS = 1, EQUAL = 2, GREATER = 4 };
 struct condition {
         const char *name;
         size_t length;
-        unsigned accepts;  /* A mask of LESS, EQUAL and GREATER. */
+        /* Comparison results that satisfy the condition: a mask of LESS, EQUAL and GREATER. */
+        unsigned accepts;
         bool numeric;      /* The operator compares numbers. */
         const char *value; /* NULL if the attribute only has to exist. */
 };
@@ -143,7 +144,8 @@ static bool meets(const struct config_node *node, const char *text)
                                           : EQUAL);
 }
 
-/* Returns one bit for each condition that the node meets. The first condition has the highest bit. */
+/* Returns a score with one bit set for each condition that the node meets. The first condition has the
+ * highest bit, so it outweighs all later conditions together. */
 static uint64_t score(const struct config_node *node, char *const *conditions)
 {
         uint64_t bits = 0;

@@ -54,8 +54,9 @@ static bool has_group(const struct config *c, sa_family_t family)
         return false;
 }
 
-/* Adds a default multicast group for each address family that uses multicast and has no configured group. The
- * IPv4 group is site-local (RFC 2365), and the IPv6 group is link-local (RFC 4291). */
+/* Adds a default multicast group for IPv4 or IPv6 if some node has a multicast link of that address family
+ * and no group is configured for it. The default IPv4 group is site-local (RFC 2365), and the default IPv6
+ * group is link-local (RFC 4291). */
 static void set_groups(struct config *c)
 {
         static const char *const groups[] = {"239.255.6.94", "ff12::694"};
@@ -199,7 +200,8 @@ static void take_unit(struct tree *t, const struct entry *e, struct config_resou
         snprintf(r->unit, sizeof(r->unit), "%.118s.service", title);
 }
 
-/* Parses a directory title, and normalizes it by removing repeated and trailing slashes. */
+/* Stores the title of a `filesystem` or `mirror` section, which is a directory, as the resource's name.
+ * Repeated and trailing slashes are removed. */
 static void take_point(struct tree *t, const struct entry *e, struct config_resource *r)
 {
         const char *title = e->title ? e->title : "";
@@ -356,7 +358,8 @@ static void put_copy_first(struct config_group *g)
         g->resource[0] = copy;
 }
 
-/* Adds the groups in `restart-with` to `after`, because the first setting implies the second. */
+/* Adds every group that is listed in `restart-with` to the `after` list. A group that restarts with another
+ * group must also start after it. */
 static void start_after_providers(struct config_group *g)
 {
         char already_listed[128];
@@ -457,7 +460,8 @@ static void build_fence(struct tree *t, const struct entry *e, struct config *c)
         c->fence_count++;
 }
 
-/* Calls `one` for each top-level section with the keyword `word`, of which there may be at most `most`. */
+/* Calls the function `one` for each top-level section that has the keyword `word`. Reports an error and stops
+ * if there are more than `most` such sections. */
 static void each(struct tree *t, struct config *c, const char *word, size_t most,
                  void (*one)(struct tree *, const struct entry *, struct config *))
 {
@@ -505,8 +509,8 @@ void build(struct tree *t, struct config *c)
         c->group = memory_new(GROUPS_MAX + 1, sizeof(*c->group));
         c->alert = memory_new(entry_count(t->root, "alert") + 1, sizeof(*c->alert));
         each(t, c, "node", NODES_MAX, build_node);
-        /* The order of sections in the file has no meaning, so it must not affect the comparison of two
-         * files. */
+        /* Sort the nodes by name, like the other sections below. Two files that differ only in the order of
+         * their sections must produce the same configuration. */
         qsort(c->node, c->node_count, sizeof(*c->node), compare_names);
         for (size_t i = 0; i < c->node_count; i++)
                 c->node[i].id = text_id(c->node[i].name);

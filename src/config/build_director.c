@@ -1,6 +1,6 @@
-/* Builds directors from the syntax tree: their pools of real servers and their virtual services. A check is
- * written once for a pool and instantiated for each real server, just as the check of a watch is for each
- * host. */
+/* Builds directors from the syntax tree: their pools of real servers and their virtual services. The file
+ * defines a check once for a whole pool. This code builds a separate copy of that check for each real server
+ * in the pool. */
 #include "config/build_inside.h"
 
 #include "base/text.h"
@@ -69,8 +69,9 @@ static void pool_server(struct tree *t, const struct entry *e, struct config_poo
         p->server_count++;
 }
 
-/* Returns a copy of the check's section for one real server. The port defaults to the server's port, except
- * in a mirror check, which connects to haven-mirror and not to the balanced service. */
+/* Returns a copy of the check's section `e`, adapted to the real server `r`. If the section sets no port, the
+ * copy gets the server's port. A mirror check is the exception, because it connects to haven-mirror and not
+ * to the balanced service. */
 static struct entry *check_for_server(const struct entry *e, const struct config_real *r)
 {
         char address[IP_TEXT], port[8];
@@ -213,7 +214,8 @@ static void director_virtual(struct tree *t, const struct entry *e, struct confi
         }
         d->virtual_count++;
         set_words(t, e, "virtual", NULL, &to);
-        if (!entry_find(e, "scheduler")) /* nftables does not count connections, which wlc needs. */
+        /* The default is wlc, except with nftables, which lacks the connection counts that wlc needs. */
+        if (!entry_find(e, "scheduler"))
                 text_copy(v->scheduler, sizeof(v->scheduler), d->backend == BACKEND_NFT ? "wrr" : "wlc");
         v->has_fallback = v->fallback.ip.family != 0;
         v->fallback.weight = 1;

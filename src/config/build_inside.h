@@ -26,12 +26,13 @@ int resource_kind_of(const char *word);
 bool build_check(struct tree *t, const struct entry *e, struct config_check *k, struct config *c);
 
 /* Defined in build_watch.c. */
-/* Returns a copy of the check's section for one host, which the caller frees with entry_free(). `host`
- * replaces %h, and is the default for the setting that names the target. If `port` is not NULL, it replaces
- * %p. */
+/* Returns a copy of the check's section that is adapted to one host. In all values, %h is replaced by `host`,
+ * and %p by `port` unless `port` is NULL. If the section omits the setting that names the check's target, the
+ * copy sets it to `host`. The caller frees the copy with entry_free(). */
 struct entry *check_for_host(const struct entry *check, const char *host, const char *port);
-/* Returns the check's settings in printed form. Values keep their %h and %p, and settings that were filled in
- * from the host are omitted. The caller frees the string. */
+/* Returns the check's settings as configuration text that is valid for every host. `check` is the section as
+ * written, and `built` is the check that was built from it for one host. Values keep their %h and %p, and
+ * settings that default to the host are omitted. The caller frees the string. */
 char *check_text(const struct entry *check, const struct config_check *built, const struct config *c);
 /* Returns true if the check's target depends on the host, so that each host is checked separately. */
 bool check_names_host(const struct entry *check);

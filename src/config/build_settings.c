@@ -13,7 +13,7 @@
 #include <string.h>
 
 #define WHY 256
-/* Buffer for a value in an error message, small enough to leave space for the explanation. */
+/* Buffer size for a value that is quoted in an error message. The limit leaves space for the explanation. */
 #define SHOWN 200
 
 static void set_value(struct tree *t, const struct word *w, const struct target *to, const struct entry *e,
@@ -23,8 +23,8 @@ static void set_value(struct tree *t, const struct word *w, const struct target 
 
         if (w->type->set(w, to, v->text, why, sizeof(why)) == 0)
                 return;
-        /* Point out look-alike characters. Otherwise the error would seem to reject the very spelling that it
-         * recommends. */
+        /* If the value contains a look-alike character, such as a typographic quote, say so in the error.
+         * Otherwise the rejected value could look identical to the spelling that the error recommends. */
         bool misleads = text_misleads(v->text, trap) && !strstr(why, trap);
         char *open = secret_open(w, v->text); /* Mask secrets, because the message may be logged. */
         bool whole = text_copy(shown, sizeof(shown), open);
@@ -47,7 +47,9 @@ static void set_entry(struct tree *t, const struct word *w, const struct target 
         if (w->list && e->value_count == 0)
                 tree_mistake(t, e->place, "%s is empty; specify one value or a list such as {a, b}", w->name);
         if (w->type == &type_nodes && t->cut_short)
-                return; /* The list of nodes may be incomplete. */
+                /* Some node sections may not have been built, so valid node names could be reported as
+                 * unknown. */
+                return;
         for (size_t i = 0; i < e->value_count && !tree_is_full(t); i++)
                 set_value(t, w, to, e, &e->value[i]);
 }
@@ -119,7 +121,9 @@ static const char *home_of(const char *section, const struct entry *e)
                 if (strcmp(w->name, e->word) == 0 && (!home || strncmp(w->section, section, n) == 0)) {
                         home = w->section;
                         if (strncmp(home, section, n) == 0)
-                                break; /* Prefer another type of the same section. */
+                                /* Best match: the same keyword with another type, such as "check http" for
+                                 * "check tcp". */
+                                break;
                 }
         return home;
 }
@@ -177,7 +181,7 @@ void set_words(struct tree *t, const struct entry *section, const char *name, co
         for (size_t i = 0; (w = word_next(name, kind, &i));) {
                 const struct entry *e = entry_find(section, w->name);
                 if (e && e->section)
-                        e = NULL; /* Reported in the next loop. */
+                        e = NULL; /* A setting that is written as a section is reported in the next loop. */
                 if (!e || !w->list)
                         set_default(w, to);
                 if (e && w->repeatable)

@@ -1,6 +1,6 @@
-/* Builds watches and alerts from the syntax tree. The check of a watch is written once and applies to each
- * host. Its section is copied for each host, with the host in place of %h or as the target setting, and then
- * built like any other check. */
+/* Builds watches and alerts from the syntax tree. A watch monitors a list of hosts, but the file defines each
+ * of its checks only once. This code copies the check's section for each host, inserts the host's name into
+ * the copy, and then builds the copy like any other check. */
 #include "config/build_inside.h"
 
 #include "base/text.h"
@@ -56,9 +56,13 @@ static const struct word *word_of(const char *kind, const char *name)
         return NULL;
 }
 
-/* Returns true if the omitted setting `w` defaults to the host. The host is not appended to a command that
- * already contains %h, unless the command is a mon monitor, which expects its hosts as the last arguments.
- * `hosts = {}` prevents the host from being appended. */
+/* Returns true if the setting `w` is missing from the section `check` and must be set to the monitored
+ * host.
+ *
+ * In a command check, that setting is the list `hosts`, which is appended to the command's arguments. The
+ * list is not filled in if the command already contains %h. A command with `style = mon` gets the host even
+ * then, because monitors for the program mon expect hosts as their last arguments. Writing `hosts = {}`
+ * always prevents the host from being appended. */
 static bool is_filled_in(const struct entry *check, const struct word *w)
 {
         const struct entry *command = entry_find(check, "command"), *style = entry_find(check, "style");

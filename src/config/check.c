@@ -132,9 +132,10 @@ int check_copy(const struct config_check *from, struct config_check *ret_copy)
         return 0;
 }
 
-/* Serialization. The format is a length-prefixed part with the common settings, the name of the type, and a
- * part with the type's own settings. Each setting consists of its name, the number of values, and one part
- * for each value. */
+/* Serialization. An encoded check has three elements: a block with the settings that all types share, the
+ * name of the type, and a block with the type's own settings. Each block is preceded by its length. Within a
+ * block, each setting consists of its name, the number of values, and each value as text preceded by its
+ * length. */
 
 static void put_word(struct writer *to, const struct word *w, const struct target *from, bool *ret_missing)
 {
@@ -210,7 +211,9 @@ static void get_value(struct reader *from, const struct word *w, struct config_c
                 from->failed = true;
 }
 
-/* Decodes a part with settings. Fails on a duplicate setting or a setting of another type. */
+/* Decodes one block of settings into `c`: the shared settings if `common` is true, otherwise those of the
+ * check's type. Sets `from->failed` if a setting is invalid, appears twice, or does not belong in this
+ * block. */
 static void get_words(struct reader *from, struct config_check *c, bool common)
 {
         const struct word *seen[WORDS_MAX];
@@ -234,7 +237,8 @@ static void get_words(struct reader *from, struct config_check *c, bool common)
         }
 }
 
-/* Validates what the range checks of individual values cannot: that no essential setting is missing. */
+/* Returns true if a decoded check has all essential settings. Decoding validates only the values that are
+ * present, so a missing setting would otherwise go unnoticed. */
 static bool is_whole(const struct config_check *c)
 {
         uint8_t bytes[CHECK_BYTES_MAX];
@@ -290,8 +294,8 @@ static void url_target(const char *url, char text[static CHECK_TARGET])
         text[CHECK_TARGET - 1] = '\0';
 }
 
-/* Describes the target of the types that are not identified by an address. Returns false for all other
- * types. */
+/* Writes the description for those check types whose target is not an address and port, for example a URL or
+ * a file. Returns false, without writing anything, for all other types. */
 static bool own_target(const struct config_check *c, char text[static CHECK_TARGET])
 {
         switch (c->kind) {

@@ -71,7 +71,7 @@ struct check_http {
         int method; /* An enum check_method. */
         char *host; /* Host header; NULL for the host in `url`. */
         char **header;
-        char *body; /* Request body, which is posted regardless of `method`; or NULL. */
+        char *body; /* Request body, or NULL. With a body, the request is a POST regardless of `method`. */
         struct status_ranges status;
         char *expect; /* Regular expression for the body; NULL accepts any. */
         char *digest; /* MD5 or SHA-256 of the body in lower-case hex; NULL accepts any. */
@@ -103,7 +103,7 @@ struct check_dns {
         char *name;
         int type;      /* An enum dns_type. */
         char **expect; /* Accepted answers; NULL accepts any. */
-        bool others;   /* Other answers are allowed if one is in `expect`. */
+        bool others;   /* If true, one answer in `expect` suffices, and the other answers may be anything. */
 };
 
 enum command_style { COMMAND_EXIT, COMMAND_NAGIOS, COMMAND_MON };
@@ -116,7 +116,8 @@ struct check_command {
         char **hosts;       /* Hosts that are appended to the arguments, or NULL. */
         char **environment; /* NAME=VALUE strings. */
         char *user;         /* USER or USER:GROUP that runs the command; NULL for the checker's account. */
-        bool weight;        /* The first line of output scales the real server's weight, in percent. */
+        /* The command's first output line is a percentage that scales the real server's weight. */
+        bool weight;
 };
 
 struct check_file {
@@ -125,8 +126,8 @@ struct check_file {
         int size_min; /* In bytes. */
 };
 
-/* A program shows that it is alive by updating the modification time of a file, as haven_beat() in libhaven
- * does. */
+/* Options for a check on a program that shows it is alive by regularly updating the modification time of a
+ * file. haven_beat() in libhaven makes such an update. */
 struct check_heartbeat {
         char *path;
         span age_max;
@@ -179,12 +180,13 @@ struct check_sql {
         char *expect; /* Regular expression for the first value of the result; NULL accepts any. */
 };
 
-/* A passive check: an external program reports the result by sending a trap in the format of mon. */
+/* Options for a passive check, which sends no probes. Instead, an external program reports the result by
+ * sending a trap, a message in the format of the monitoring program mon. */
 struct check_trap {
         char *group, *service; /* Names that the trap must contain. */
         char *user, *password; /* NULL accepts any. */
         span within;           /* Maximum time between traps; 0 for no limit. */
-        span lasts;            /* Duration of a reported failure; 0 means until the next trap. */
+        span lasts;            /* How long a reported failure stays in effect; 0 means until the next trap. */
 };
 
 enum sip_transport { SIP_UDP, SIP_TCP };
@@ -218,12 +220,13 @@ struct config_check {
         uint32_t id;          /* Set for the checks of groups and nodes; see number.h. */
         struct config_place place;
         span interval;
-        span quick; /* Interval while the latest results contradict the current state. */
+        /* Used instead of `interval` while the latest result disagrees with the check's up or down state. */
+        span quick;
         span timeout;
         int fall; /* Consecutive failures before the check is down. */
         int rise; /* Consecutive successes before the check is up. */
-        /* Subtracted from the node's preference while the check is down. If 0, the node becomes ineligible
-         * instead. */
+        /* Amount that is subtracted from the node's preference score while the check is down. If 0, a check
+         * that is down makes the node ineligible to run the group instead. */
         int penalty;
         struct ip source; /* Source address; with family 0, the kernel chooses. */
         /* Target address; family 0 if the type needs none, or if the URL or `host` names the target. */
@@ -274,10 +277,11 @@ const char *check_target(const struct config_check *c, char text[static CHECK_TA
 
 /* Maximum size of an encoded check. */
 #define CHECK_BYTES_MAX 6000
-/* Serializes the definition, except for its name and position. Two definitions can be compared by their
- * bytes. The first `*ret_rhythm` bytes hold the settings that all types share, such as the timing; the type
- * and its options follow. Returns the total length, -E2BIG if it would exceed CHECK_BYTES_MAX, or -EINVAL if
- * a required setting is missing. */
+/* Serializes the check into `bytes`, without its name and its position in the file. Two checks can be
+ * compared by comparing their encodings. The encoding starts with the settings that all types share, such as
+ * the timing, and `*ret_rhythm` receives the length of that part. The type and its options follow. Returns
+ * the total length, -E2BIG if it would exceed CHECK_BYTES_MAX, or -EINVAL if a required setting is
+ * missing. */
 int check_encode(const struct config_check *c, uint8_t bytes[static CHECK_BYTES_MAX], size_t *ret_rhythm);
 /* Decodes the output of check_encode(). The caller releases the result with check_done(). Returns 0, or
  * -EBADMSG if the bytes are malformed or contain a value that a configuration file could not contain. */

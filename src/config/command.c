@@ -36,8 +36,9 @@ static bool refuse_shell(struct splitter *s, char c)
 
 #define DASHES "\u2010\0\u2011\0\u2012\0\u2013\0\u2014\0\u2212\0"
 
-/* Rejects a typographic quote, space or option dash, as inserted by editors and web pages. Returns true if it
- * found one. */
+/* Tests whether the current character is a typographic quote, a non-ASCII space, or a typographic dash at the
+ * start of an argument. Editors and web pages insert such characters. If so, writes the error to `s->why` and
+ * returns true. */
 static bool refuse_misleading(struct splitter *s)
 {
         char trap[TRAP_TEXT];

@@ -1,5 +1,5 @@
-/* Loads and frees a configuration, and answers queries about it. Loading runs these stages: read.h, build.h,
- * judge.h and digest.h. */
+/* Loads and frees a configuration, and answers queries about it. Loading has four stages: parse the files
+ * (read.h), build the structs (build.h), validate them (judge.h) and compute the digests (digest.h). */
 #include "config/config.h"
 
 #include "base/text.h"
@@ -118,7 +118,8 @@ bool config_may_split(const struct config *c)
         return c->node_count > 0 && c->node_count % 2 == 0 && !arbiter_kind_is_strong(c->arbiter.kind);
 }
 
-/* Multipath storage switches paths within a few seconds; fast_io_fail_tmo is usually 5 s. */
+/* Default duration of a lease on the arbiter disk. The lease must outlast a path switch of multipath storage,
+ * which takes a few seconds; fast_io_fail_tmo is usually 5 s. */
 #define DISK_DEAD span_s(5)
 
 span config_disk_dead(const struct config *c)
@@ -126,8 +127,9 @@ span config_disk_dead(const struct config *c)
         return c->arbiter.disk_dead.us ? c->arbiter.disk_dead : DISK_DEAD;
 }
 
-/* Estimates how long a reload blocks the event loop. A reload takes over a director's table in one iteration,
- * during which no heartbeat is sent. The measured time for 1000 services with ten servers each is 65 ms. */
+/* Estimates how long a reload blocks the event loop, so that no heartbeat is sent. The cost comes from the
+ * directors: a reload processes all their virtual services and real servers in one iteration of the loop. The
+ * measured time for 1000 services with ten servers each is 65 ms. */
 static span reload_holds(const struct config *c)
 {
         size_t rows = 0;
@@ -142,8 +144,8 @@ static span reload_holds(const struct config *c)
         return span_us((int64_t)rows * 8);
 }
 
-/* Estimates how long a restarted haven-core needs to adopt all virtual IPs, before which it has no lease of
- * its own. The measured time for 1000 addresses is 150 ms. */
+/* Estimates how long a restarted haven-core needs to resume management of all existing virtual IPs. The new
+ * process does not obtain a lease until it has finished. The measured time for 1000 addresses is 150 ms. */
 static span restart_holds(const struct config *c)
 {
         int64_t addresses = 0;
@@ -154,9 +156,10 @@ static span restart_holds(const struct config *c)
         return span_us(addresses * 150);
 }
 
-/* A timeout below PACE_CHEAP needs more than the default ten heartbeats per second, so the user must ask for
- * it explicitly. The bound is at least 500 ms where a false failure detection is expensive, or where each
- * vote requires a disk write. */
+/* The bound starts at PACE_CHEAP, because a shorter timeout needs more than the default ten heartbeats per
+ * second. Only the `dead-least` setting can lower it. The bound is at least 500 ms if wrongly declaring a
+ * node failed is expensive (fencing, a watchdog, a database), or if each vote of the arbiter requires a disk
+ * write. */
 span config_dead_least(const struct config *c)
 {
         span cheap = c->dead_least.us > 0 ? c->dead_least : PACE_CHEAP;
@@ -164,11 +167,13 @@ span config_dead_least(const struct config *c)
                     c->arbiter.kind == ARBITER_ETCD || c->arbiter.kind == ARBITER_FENCE;
 
         for (size_t i = 0; i < c->group_count; i++)
-                /* A database that pauses must not be taken for a lost replica. */
+                /* A database server can pause briefly, and must not then be treated as a lost replica. */
                 slow |= !!config_copy(&c->group[i]);
         if (slow)
                 return span_max(cheap, span_ms(500));
-        /* A user who sets the bound may know that the nodes restart faster than the estimate. */
+        /* The timeout must outlast the pauses of a reload and of a restart of haven-core. If the user has set
+         * `dead-least`, ignore the estimate for a restart, because the user may know that these nodes are
+         * faster. */
         span holds = c->dead_least.us > 0 ? reload_holds(c) : span_max(reload_holds(c), restart_holds(c));
         return pace_shortest(holds, cheap, PACE_MOST, true);
 }
@@ -223,8 +228,8 @@ int config_find_watch(const struct config *c, const char *name)
         return -1;
 }
 
-/* Returns the index of the name that equals the first `n` characters of `text`, or -1. The names are `size`
- * bytes apart. */
+/* Searches an array of `count` structs of `size` bytes, each of which begins with a name. Returns the index
+ * of the struct whose name equals the first `n` characters of `text`, or -1. */
 static int find_in(const void *names, size_t count, size_t size, const char *text, size_t n)
 {
         for (size_t i = 0; i < count; i++) {

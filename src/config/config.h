@@ -20,7 +20,7 @@
 #include <stdio.h>
 
 #define NODES_MAX        16
-#define LINKS_MAX        8 /* Of all types together. */
+#define LINKS_MAX        8 /* Heartbeat links of all types together. */
 #define GROUPS_MAX       64
 #define TARGETS_MAX      8
 #define ROUTES_MAX       16
@@ -47,10 +47,11 @@ struct config_serial {
 enum node_initial_state { NODE_INITIAL_ONLINE, NODE_INITIAL_STANDBY };
 
 struct config_node {
-        char name[NAME_SIZE]; /* "" for a removed node whose index config_arrange() keeps. */
-        uint32_t id;          /* text_id(name); also set for a removed node. */
+        /* Empty if this entry is only a placeholder for a removed node; see config_arrange(). */
+        char name[NAME_SIZE];
+        uint32_t id; /* text_id(name); also set for a removed node. */
         struct config_place place;
-        int capacity;      /* Maximum total load; 0 for no limit. */
+        int capacity;      /* Maximum total `load` of the groups on this node; 0 for no limit. */
         char **attributes; /* NAME=VALUE strings. */
         enum node_initial_state initial_state;
         size_t address_count;
@@ -74,9 +75,10 @@ enum link_kind { LINK_UDP, LINK_MULTICAST, LINK_BROADCAST, LINK_SERIAL, LINK_DIS
 /* A heartbeat link. All nodes agree on the order of the links. */
 struct config_link {
         enum link_kind kind;
-        /* Index in each node's list for this type; for serial lines, among the lines of a pair of nodes. */
+        /* For a network link, the index into each node's `address`, `multicast` or `broadcast` list. For a
+         * serial link, the index among the serial lines that connect the same two nodes. */
         int number;
-        /* Bit j of peers[i] is set if nodes i and j share the link; bit i never is. */
+        /* Bit j of peers[i] is set if the link connects node i to node j. A node's own bit is never set. */
         uint32_t peers[NODES_MAX];
 };
 
@@ -111,7 +113,8 @@ enum resource_kind {
         RESOURCE_SCRIPT,
         RESOURCE_DIRECTOR,
         RESOURCE_REALSERVER,
-        RESOURCE_POSTGRESQL, /* This, MariaDB and DRBD are replicated; see resource_kind_is_copy(). */
+        /* PostgreSQL, MariaDB and DRBD are the replicated resources; see resource_kind_is_copy(). */
+        RESOURCE_POSTGRESQL,
         RESOURCE_MARIADB,
         RESOURCE_OCF,
         RESOURCE_FILESYSTEM,
@@ -127,7 +130,8 @@ enum script_style { SCRIPT_LSB, SCRIPT_HEARTBEAT };
 
 /* The mechanism that keeps a presumably failed node from writing to a shared disk. */
 enum disk_guard {
-        DISK_GUARD_CLUSTER,     /* Proof that the node is off: watchdog, fencing or an operator. */
+        /* A failover waits for proof, from the watchdog, fencing or an operator, that the node is off. */
+        DISK_GUARD_CLUSTER,
         DISK_GUARD_RESERVATION, /* SCSI persistent reservations. */
         DISK_GUARD_LEASE,       /* Like DISK_GUARD_CLUSTER, plus a disk heartbeat on another partition. */
 };
@@ -152,12 +156,13 @@ struct config_resource {
         span stop_timeout;
         span status_timeout;  /* Timeout of one status check. */
         span status_interval; /* For script, 0 disables status checks. */
-        bool warm;            /* In a switchover, may start before the old owner has stopped it. */
+        /* In a switchover, the new node may start the resource before the old node has stopped it. */
+        bool warm;
 
-        /* For address, and for realserver, whose prefix covers a single host. */
+        /* For `address` and `realserver` resources. The prefix of a `realserver` is always /32 or /128. */
         struct ip ip;
         uint8_t prefix;
-        char device[16]; /* If empty, found by subnet. */
+        char device[16]; /* Network interface; if empty, the interface in the address's subnet is used. */
         struct ip verify[TARGETS_MAX];
         size_t verify_count;
         bool skip_probe;        /* probe = no: skip duplicate address detection. */
@@ -175,10 +180,10 @@ struct config_resource {
         /* For process: the program's absolute path and its arguments. For script: the path and the leading
          * arguments. */
         char **argv;
-        char user[32];        /* For process; empty means root. */
-        char directory[256];  /* For process: the working directory. */
-        char **environment;   /* For process: NAME=VALUE strings. */
-        span ready_after;     /* For process: run time after which it counts as started. */
+        char user[32];       /* For process; empty means root. */
+        char directory[256]; /* For process: the working directory. */
+        char **environment;  /* For process: NAME=VALUE strings. */
+        span ready_after; /* For process: how long the process must have run before it counts as started. */
         char stop_signal[12]; /* For process: a name such as "TERM". */
         enum script_style style;
 
@@ -199,11 +204,13 @@ struct config_resource {
         int link;  /* Which address of each node is used for replication, counting from 1. */
         bool keep; /* Take a snapshot of diverged data before overwriting it. */
 
-        /* For ocf. `environment` holds the parameters. A time of 0 means the agent's recommendation. */
-        char agent[96];   /* For example "heartbeat:Filesystem". */
-        bool promotable;  /* Runs on all nodes, and is promoted on the group's owner. */
-        int check_level;  /* Depth of the monitor action: usually 0, 10 or 20. */
-        char runs_in[96]; /* An earlier resource whose stop also ends this one, or empty. */
+        /* For ocf. `environment` holds the agent's parameters. A timeout or interval of 0 means that the
+         * value recommended by the agent is used. */
+        char agent[96];  /* For example "heartbeat:Filesystem". */
+        bool promotable; /* Runs on all nodes, and is promoted on the group's owner. */
+        int check_level; /* Depth of the monitor action: usually 0, 10 or 20. */
+        /* Name of an earlier resource in which this one runs, so that both stop together; or empty. */
+        char runs_in[96];
         bool live_migration;
         span migration_timeout;
         struct config_place *parameter_place; /* Position of each parameter; NULL in a copy of this struct. */
@@ -217,14 +224,15 @@ struct config_resource {
 
         /* For mirror. `name` is the directory, and `argv` lists the receivers that are not nodes. Also uses
          * `port`. */
-        span loss;                   /* Maximum lag of a replica that may take over. */
+        span loss;                   /* A replica that lags by more than this time may not take over. */
         int64_t rate;                /* Bytes per second to each server; 0 for no limit. */
-        struct config_mirror mirror; /* Its lists are NULL in a copy of this struct. */
+        struct config_mirror mirror; /* The lists inside are NULL in a copy of this struct config_resource. */
         enum disk_guard guard;
         char lease[256]; /* The partition for DISK_GUARD_LEASE. */
 
-        /* For gluster. `name` is the volume, `directory` the mount point, and `disk` the local brick (if
-         * empty, derived from the name). Also uses `mount_options`. */
+        /* For gluster. `name` is the volume, and `directory` is the mount point. `disk` is the brick, the
+         * local directory that stores this node's replica; if empty, its path is derived from the name. Also
+         * uses `mount_options`. */
         bool names_only; /* The third replica stores only metadata. */
 
         /* For nfs. `argv` lists the exports, and `environment` the allowed clients (all if empty). `ip` is
@@ -263,16 +271,17 @@ struct config_fence {
         char password_file[256]; /* May be empty. */
         char user[32];           /* User that runs the agent; empty means root. */
         span timeout;            /* For one call of the agent. */
-        span delay;              /* With a weak arbiter, delays one of two leaders that fence each other. */
+        /* With a weak arbiter, two nodes may fence each other at once. One of them first waits this long. */
+        span delay;
         enum fence_action action;
         bool confirm;    /* A status query must confirm that the node is off. */
-        bool list_nodes; /* Fence only those nodes in `node` that the agent lists. */
+        bool list_nodes; /* Of the nodes in `node`, fence only those that the agent reports it can control. */
         bool unfence;    /* Each node enables its own storage access when havend starts. */
 };
 
 enum stop_failure { STOP_FAILURE_BLOCK, STOP_FAILURE_RESET, STOP_FAILURE_FENCE };
 
-/* Only ON_FAILURE_RESTART restarts a failed resource on its node. */
+/* The reaction to a failed resource. Only ON_FAILURE_RESTART restarts the resource on the same node. */
 enum failure_action {
         ON_FAILURE_RESTART,
         ON_FAILURE_MOVE,
@@ -293,13 +302,15 @@ struct config_group {
         struct config_place place;
         size_t node_count;
         uint8_t node[NODES_MAX]; /* Indices into config.node, in order of preference. */
-        size_t preference_count; /* 0 if only the order of `node` counts. */
+        /* Number of scores in `preference`; if 0, only the order of `node` expresses preference. */
+        size_t preference_count;
         uint16_t preference[NODES_MAX];
         enum failback_kind failback;
         span failback_after;
         int restart_max; /* Number of local restarts allowed in `restart_window`. */
         span restart_window;
-        span forgive_after; /* 0 keeps a recorded failure until `haven clear`. */
+        /* Time after which a recorded failure is forgotten; 0 keeps it until `haven clear`. */
+        span forgive_after;
         enum exclusive_kind exclusive;
         bool accept_split;
         enum initial_state initial_state;
@@ -309,15 +320,16 @@ struct config_group {
         int load;                 /* Share of a node's capacity. */
         int priority;             /* Higher priorities are placed first. */
         bool everywhere;          /* Runs on all of its nodes at once. */
-        int instances;            /* Node limit for `everywhere`; 0 for no limit. */
+        int instances; /* Maximum number of nodes that run an `everywhere` group; 0 for no limit. */
         /* Placement constraints, as lists of the names of other groups. */
-        char **with;           /* Runs on the same node as these groups. */
-        char **apart;          /* Never shares a node with these groups. */
-        char **after;          /* Starts after these groups, and stops before them. */
-        char **restart_with;   /* Restarts when these groups restart or move; they are also in `after`. */
-        char reads[NAME_SIZE]; /* The group whose database this group reads, or "". */
-        span lag;              /* Maximum lag of the replica used for `reads`. */
-        char **notify;         /* Command run on a node when its role in the group changes, or NULL. */
+        char **with;         /* Runs on the same node as these groups. */
+        char **apart;        /* Never shares a node with these groups. */
+        char **after;        /* Starts after these groups, and stops before them. */
+        char **restart_with; /* Restarts when these groups restart or move; they are also in `after`. */
+        /* A database group, or "". This group runs on a node that has a readable replica of that database. */
+        char reads[NAME_SIZE];
+        span lag;      /* Maximum lag of the replica used for `reads`. */
+        char **notify; /* Command run on a node when its role in the group changes, or NULL. */
         size_t resource_count;
         struct config_resource *resource; /* In start order. */
         size_t check_count;
@@ -375,7 +387,8 @@ enum alert_on {
         ALERT_RESOLVED = 1U << 12,    /* That entry has cleared. */
 };
 #define ALERT_EVENTS 13
-/* Most problems are also reported by one of the other types, so the list is not part of the default. */
+/* The events that an alert reports by default: all except ALERT_PROBLEM and ALERT_RESOLVED. Most problems
+ * also cause one of the other events, and would be reported twice. */
 #define ALERT_DEFAULT (ALERT_PROBLEM - 1U)
 
 enum mail_tls { MAIL_TLS_TRY, MAIL_TLS_REQUIRE, MAIL_TLS_OFF };
@@ -390,7 +403,8 @@ enum webhook_style {
         WEBHOOK_GOOGLE_CHAT
 };
 
-/* Limit for `after_count` with `after_window`, where each failure is stored individually. */
+/* Maximum value of `after_count` if `after_window` is set. The limit exists because the time of each failure
+ * must then be stored. */
 #define AFTER_RATE_MAX 16
 
 struct config_alert {
@@ -401,16 +415,17 @@ struct config_alert {
         char **about; /* WATCH, WATCH:SERVICE, group or node names; NULL for all. */
         size_t period_count;
         struct config_period period[PERIODS_MAX];
-        int after_count;     /* Failed checks before a notification; if 0, `after` applies. */
-        span after_window;   /* Window in which these failures count; if 0, they must be consecutive. */
-        span after;          /* Duration of a failure before a notification. */
-        span every;          /* Interval between reminders; 0 for none. */
-        int most;            /* Maximum number of messages in `most_window`. */
-        span most_window;    /* Excess messages are delayed and combined. */
-        span gather;         /* Notifications within this time form one message. */
-        span unacknowledged; /* Report only failures unacknowledged for this long; may be 0. */
-        span timeout;        /* For one delivery. */
-        char **argv;         /* For exec and mon. */
+        int after_count;   /* Failed checks before a notification; if 0, `after` applies. */
+        span after_window; /* Window in which these failures count; if 0, they must be consecutive. */
+        span after;        /* Duration of a failure before a notification. */
+        span every;        /* Interval between reminders; 0 for none. */
+        int most;          /* Maximum number of messages in `most_window`. */
+        span most_window;  /* Messages above the limit `most` are delayed and combined. */
+        span gather;       /* Notifications that arise within this time are combined into one message. */
+        /* Report a failure only if nobody has acknowledged it for this long; may be 0. */
+        span unacknowledged;
+        span timeout; /* For one delivery. */
+        char **argv;  /* For exec and mon. */
         /* For mail. */
         char **to;
         char from[128];   /* If empty, haven@ followed by the host name. */
@@ -427,11 +442,12 @@ struct config_alert {
         char ca[256];          /* CA file; if empty, the system's trust store. */
 };
 
-/* Use of the eBPF lease filter (takeover/gate.h): if available, as a requirement for holding a virtual IP, or
- * never. */
+/* Whether a node uses the eBPF lease filter (takeover/gate.h), which blocks its virtual IPs when its lease
+ * expires. TRY uses the filter if it is available. REQUIRE lets a node hold a virtual IP only with the
+ * filter. OFF never uses it. */
 enum gate_wish { GATE_WISH_TRY, GATE_WISH_REQUIRE, GATE_WISH_OFF };
 
-/* Maximum length of the lists of operators, viewers and lockers. */
+/* Maximum number of entries in each of the access lists `operators`, `viewers` and `lockers`. */
 #define PEOPLE_MAX 16
 #define PEOPLE_ALL "everybody"
 struct config_person {
@@ -474,8 +490,9 @@ struct config {
         char cluster[NAME_SIZE];
         char key_path[256];
         bool pace; /* The timing is auto-tuned; `heartbeat` and `dead` are its initial values. */
-        /* The file sets neither a profile nor a timing value. A cluster created from such a file is
-         * auto-tuned too. The digest equals that of a file that states the defaults. */
+        /* True if the file sets none of `profile`, `heartbeat`, `dead` and `warn`. A cluster that is created
+         * from such a file tunes its timing automatically, as with `pace`. This flag does not affect the
+         * digest: the file has the same digest as one that spells out the default values. */
         bool no_times;
         span heartbeat;
         span dead;
@@ -488,7 +505,9 @@ struct config {
         struct ip multicast_group[2]; /* One for each address family in use. */
         int multicast_ttl;
         enum gate_wish gate;
-        span ungated_wait; /* Extra delay before taking a virtual IP from an unreachable node. */
+        /* Extra delay before taking over a virtual IP from an unreachable node that might lack the eBPF
+         * filter. */
+        span ungated_wait;
         size_t operator_count;
         struct config_person operators[PEOPLE_MAX];
         size_t viewer_count;
@@ -510,9 +529,9 @@ struct config {
         struct config_watch *watch; /* Sorted by name. */
         size_t alert_count;
         struct config_alert *alert;
-        uint32_t members_digest; /* Covers the sorted node names and the arbiter's type and disk. */
-        uint32_t arbiter_digest; /* Covers the arbiter's type and disk. */
-        uint64_t digest;         /* Covers the whole configuration; see digest.h. */
+        uint32_t members_digest; /* Hash of the sorted node names and the arbiter's type and disk. */
+        uint32_t arbiter_digest; /* Hash of the arbiter's type and disk. */
+        uint64_t digest;         /* Hash of the whole configuration; see digest.h. */
         char *text;              /* The canonical text, as config_print() writes it. */
         char *notes; /* Warnings about valid but suspicious settings, as lines FILE:LINE: TEXT; or NULL. */
 };
@@ -523,9 +542,10 @@ typedef void config_mistake_fn(void *user, const char *file, int line, const cha
 /* Reads and validates `path`. Reports all errors in file order, although a syntax error may hide later ones.
  * Returns NULL if there was any error. The caller frees the result with config_free(). */
 struct config *config_load(const char *path, config_mistake_fn *on_mistake, void *user);
-/* Like config_load(), but for the start or upgrade of havend: a file that an earlier release accepted is
- * still accepted, with its earlier meaning (strict.h). The errors are reported anyway, and set `*ret_good` to
- * false. */
+/* Loads the configuration when havend starts or is upgraded. This function is more tolerant than
+ * config_load(): a file that an earlier release accepted is loaded with its earlier meaning, even if this
+ * release finds errors in it (strict.h). Any errors are still reported, and set `*ret_good` to false. Returns
+ * NULL if the file is invalid under the earlier rules too. */
 struct config *config_load_at_start(const char *path, config_mistake_fn *on_mistake, void *user,
                                     bool *ret_good);
 /* Like config_load(), but parses a string. `name` is the file name used in errors. */
@@ -537,8 +557,8 @@ void config_free(struct config *c);
 void config_print(const struct config *c, FILE *to);
 /* Like config_print(), but prints *** for anything that may be a password. The output is for display only. */
 void config_print_for_all(const struct config *c, FILE *to);
-/* Returns `text` without the timing values if `no_times` is set, so that parsing the result preserves that
- * flag. The caller frees the result. */
+/* Returns a copy of `c->text`, the canonical configuration text. If `c->no_times` is set, the timing settings
+ * are left out, so that parsing the copy sets `no_times` again. The caller frees the result. */
 char *config_text_as_meant(const struct config *c);
 
 /* Prints "FILE:LINE: TEXT" and a newline. Line 0 refers to the whole file and is omitted. */
@@ -569,8 +589,9 @@ const char *config_pill_device(const struct config *c);
 /* Returns true if any fence device is configured for the node with this index. */
 bool config_can_fence(const struct config *c, int node);
 
-/* Derives config.link from the nodes; config_load() has already done so. Returns the number of links, which
- * may exceed the LINKS_MAX that are stored. */
+/* Fills `c->link` from the nodes' settings. config_load() calls this function itself. Returns the number of
+ * links that the settings define. This number may exceed LINKS_MAX, but only the first LINKS_MAX links are
+ * stored. */
 size_t config_links_make(struct config *c);
 /* Returns true if the two distinct nodes share the link. */
 bool config_link_shared(const struct config *c, int link, int node, int other);
@@ -581,7 +602,8 @@ const struct ip *config_link_ip(const struct config *c, int link, int node);
 struct ip config_link_all(const struct config *c, int link, int node);
 /* Returns `node`'s end of the serial line to `other`. The two nodes must share the link. */
 const struct config_serial *config_link_serial(const struct config *c, int link, int node, int other);
-/* Returns the time to transmit one heartbeat without replicated state over a serial line. */
+/* Returns how long a serial line at `baud` needs to transmit one heartbeat. The estimate is for a heartbeat
+ * that does not carry the cluster's replicated state. */
 span config_serial_time(const struct config *c, int baud);
 #define LINK_NAME 48
 /* Names the link from `self` to `node` as the file does, such as "10.0.0.2" or "serial ttyS0". */
@@ -600,12 +622,14 @@ bool config_has_mirror(const struct config_group *g, const char *path);
 /* Returns the length of the prefix "/dev/GROUP/" or "/dev/mapper/GROUP-" if `device` is named like an LVM
  * volume, otherwise 0. */
 size_t config_volume_group(const char *device);
-/* Returns true if the group's disks lock out a former owner, and only one side of a network partition can
- * take the group. The group may then start elsewhere without proof that the former owner is off. */
+/* Returns true if the group may fail over without proof that its former owner is powered off. Two conditions
+ * must hold. First, the group's disks must reject writes from a former owner, by SCSI reservations. Second,
+ * only one side of a network partition may be able to take the group. */
 bool config_disks_shut_out(const struct config *c, const struct config_group *g);
 /* Returns an IP address at which the other nodes reach this node, or NULL if it has none. */
 const struct ip *config_node_ip(const struct config_node *n);
-/* Returns true if the node has only serial lines. A node without any link is a separate error. */
+/* Returns true if the node has serial lines but no IP address. Returns false for a node without any link,
+ * which is reported as a different error. */
 bool config_node_lacks_ip(const struct config_node *n);
 const char *alert_kind_name(enum alert_kind kind);
 /* Returns the name of one bit of enum alert_on, such as "down". */
@@ -616,10 +640,11 @@ bool arbiter_kind_is_strong(enum arbiter_kind kind);
 /* Returns true if both sides of a network partition may continue: the number of nodes is even, and the
  * arbiter is weak. */
 bool config_may_split(const struct config *c);
-/* Returns the TCP port for `haven apply`. `haven invite` uses the number of the heartbeat port. */
+/* Returns the TCP port for `haven apply`, which is adjacent to the heartbeat port. The TCP port with the
+ * heartbeat port's own number is taken by `haven invite`. */
 uint16_t config_admin_port(const struct config *c);
 /* Returns the lower bound for the auto-tuned failure timeout. */
 span config_dead_least(const struct config *c);
-/* Returns the duration of a leader's lease on the arbiter disk. If the cluster's failure timeout in effect is
- * longer, that timeout applies instead. */
+/* Returns how long a lease that the leader has renewed on the arbiter disk stays valid. If the cluster's
+ * current failure timeout is longer than the result, that timeout is used instead. */
 span config_disk_dead(const struct config *c);

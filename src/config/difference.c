@@ -11,7 +11,8 @@
 /* Prints one changed setting. Secrets are masked, because the line is shown on terminals and logged. */
 static void tell_change(const struct word *w, const char *old, const char *fresh, const char *who, FILE *to)
 {
-        /* Some settings print nothing for their default. */
+        /* Some settings print an empty string when they have their default value. Show the default in that
+         * case. */
         const char *normal = w->fallback && w->fallback[0] != '<' ? w->fallback : "";
         char *x = secret_hide(w, old[0] ? old : normal), *y = secret_hide(w, fresh[0] ? fresh : normal);
 
@@ -370,7 +371,8 @@ int config_difference(const struct config *old, const struct config *fresh, FILE
         int count = compare("cluster", NULL, &x, &y, "cluster", to);
 
         if (old->no_times != fresh->no_times &&
-            same_times(old, fresh)) { /* If the times differ, a more specific line has been printed. */
+            /* Skip this line if the timing values differ too, because compare() has then printed them. */
+            same_times(old, fresh)) {
                 fprintf(to, "cluster: heartbeat and dead are %s\n",
                         fresh->no_times ? "no longer set explicitly" : "now set explicitly");
                 count++;
@@ -453,7 +455,8 @@ static bool same_end(const struct config *a, const struct config *b, int link, i
         return strcmp(s->device, t->device) == 0 && s->baud == t->baud;
 }
 
-/* The link must also keep its index, because nodes identify links to each other by index. */
+/* Nodes identify a link to each other by its index, so the link must have the same index in both
+ * configurations. */
 bool config_link_stays(const struct config *old, const struct config *fresh, int link, int self, int node)
 {
         return (size_t)link < old->link_count && (size_t)link < fresh->link_count &&

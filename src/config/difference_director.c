@@ -11,8 +11,9 @@ static int tell(FILE *to, const char *who, const char *kind, const char *name, c
         return 1;
 }
 
-/* Returns the i-th index of a search that starts at `place`, the item's position in the other configuration.
- * Among thousands of items nearly all keep their position, so the first index usually matches. */
+/* Returns the index to examine in step `i` of a search through `count` items. The search starts at `place`
+ * and wraps around. `place` is the wanted item's index in the other configuration. Nearly all items keep
+ * their index across a reload, so the first step usually finds the item, even among thousands. */
 static size_t from(size_t place, size_t i, size_t count)
 {
         return (place + i) % count;

@@ -33,8 +33,9 @@ static bool is_default(const struct word *w, const char *value, size_t n)
         return *value == '}';
 }
 
-/* Adds a line to the hash in the form that the first release would have printed. A newer setting that has its
- * default value is left out. */
+/* Adds one line of the canonical text to the hash. An unchanged file must keep its digest across releases, so
+ * a setting at its default value is hashed as the first release printed it (`at_first`). If the first release
+ * did not have the setting, the line is skipped. */
 static void add_line(void *user, const struct walk_line *line)
 {
         uint64_t *hash = user;
@@ -93,7 +94,7 @@ static void digest_members(struct config *c)
         for (size_t i = 0; i < c->node_count; i++)
                 members = fnv64(members, c->node[i].name, strlen(c->node[i].name) + 1);
         members = fnv64(members, arbiter, strlen(arbiter));
-        /* Nodes that vote on different disks must not form one cluster. */
+        /* Include the arbiter's disk, so that nodes that vote on different disks cannot form one cluster. */
         members = fnv64(members, c->arbiter.device, strlen(c->arbiter.device));
         c->members_digest = (uint32_t)(members ^ members >> 32);
         vote = fnv64(vote, c->arbiter.device, strlen(c->arbiter.device));

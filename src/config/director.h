@@ -57,7 +57,7 @@ struct config_pool {
         struct config_real *server;
         size_t check_count;
         struct config_pool_check *check;
-        uint64_t digest; /* Covers the whole pool; set once the configuration has been validated. */
+        uint64_t digest; /* Hash of the whole pool, for fast comparison; set after validation. */
 };
 
 enum failed_server { FAILED_SERVER_REMOVE, FAILED_SERVER_QUIESCE };
@@ -76,16 +76,20 @@ struct config_virtual {
         unsigned flags; /* Bits in the order of scheduler_flags in words.h. */
         bool one_packet;
         span persistence; /* 0 disables persistence. */
-        int mask_bits;    /* Prefix length for persistence; 0 treats each client separately. */
+        /* Clients in one subnet of this prefix length stick to the same server; 0 treats each client
+         * separately. */
+        int mask_bits;
         char retriever[SCHEDULER_SIZE];
         char **pool; /* NULL-terminated list of pool names. */
         struct config_real fallback;
         bool has_fallback;
         enum failed_server failed;
         span slow_start;
-        int quorum, quorum_down; /* If `quorum_down` is 0, it is set to `quorum`. */
+        /* Healthy servers that the service needs to come up, and to stay up. `quorum_down` defaults to
+         * `quorum`. */
+        int quorum, quorum_down;
         struct config_hooks hooks;
-        uint64_t digest; /* As in struct config_pool. */
+        uint64_t digest; /* Hash of the whole service, for fast comparison; set after validation. */
 };
 
 enum config_backend { BACKEND_IPVS, BACKEND_NFT, BACKEND_AUTO };
@@ -103,5 +107,7 @@ struct config_director {
         struct config_pool *pool;
         size_t virtual_count;
         struct config_virtual *virtual;
-        struct plan_made *made; /* See director/plan.h. NULL except while a reload is being applied. */
+        /* A plan (director/plan.h) that was prepared for this director. NULL except while a reload is being
+         * applied. */
+        struct plan_made *made;
 };

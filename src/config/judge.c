@@ -79,8 +79,9 @@ static void judge_least(struct tree *t, const struct config *c)
                              wanted, span_format(config_dead_least(c), possible));
 }
 
-/* An address with a lifetime of one second was measured to expire after up to 1.24 s. According to the kernel
- * source, it can take up to 2 s. */
+/* Minimum for `ungated-wait`. Without the eBPF filter, a hung node loses its virtual IPs only when their
+ * kernel lifetime of one second runs out, and a failover must wait for that. The kernel removes such an
+ * address late: after up to 1.24 s in measurements, and after up to 2 s according to the kernel source. */
 #define UNGATED_WAIT_LEAST span_ms(2500)
 
 static void judge_gate(struct tree *t, const struct config *c)
@@ -371,7 +372,8 @@ static void judge_group(struct tree *t, const struct config *c, size_t index)
                 judge_check(t, &g->check[i]);
 }
 
-/* A lease that the arbiter disk has renewed must not expire earlier than one that a node has renewed. */
+/* Rejects an arbiter disk whose `dead` is shorter than the cluster's. A lease that was renewed through the
+ * disk must last at least as long as one that was renewed by another node. */
 static void judge_disk_dead(struct tree *t, const struct config *c)
 {
         const struct config_arbiter *a = &c->arbiter;
@@ -530,8 +532,8 @@ static bool has_web_address(const struct config_web *w, const struct config_node
         return false;
 }
 
-/* Warns if the web addresses cover only some nodes. All nodes share one file, so the dashboard would be
- * unreachable after the listed nodes fail. */
+/* Warns if the `address` list of the web section contains addresses of some nodes but not of all. All nodes
+ * use the same list, so the dashboard would become unreachable when the listed nodes fail. */
 static void note_deaf_nodes(struct tree *t, const struct config *c)
 {
         size_t named = 0;

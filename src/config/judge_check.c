@@ -189,8 +189,8 @@ static void judge_user(struct tree *t, const struct config_check *k)
                         k->name, user);
 }
 
-/* Mail servers delay their greeting to deter spammers, who do not wait: Postfix's postscreen by 6 s, and
- * sendmail by 5 s. */
+/* An SMTP check with a timeout below this value gets a warning. Some mail servers delay their greeting to
+ * deter spammers: Postfix's postscreen by 6 s, and sendmail by 5 s. */
 #define GREETING_LATE span_s(6)
 
 static void judge_rhythm(struct tree *t, const struct config_check *k, bool allows_long_timeout)
@@ -218,8 +218,9 @@ static void judge_rhythm(struct tree *t, const struct config_check *k, bool allo
                         k->name, span_format(k->quick, timeout), span_format(k->interval, interval));
 }
 
-/* Warns about the timing of a pool's check. These are not errors, because released versions accept such
- * timing and it works: a probe starts only after the previous one has ended. */
+/* Warns if the `timeout` or `quick` of a pool's check is longer than its `interval`. For a group's check
+ * these are errors, but released versions accept them in a pool. Such a check still works, because a probe
+ * starts only after the previous one has ended. */
 static void tell_of_rhythm(struct tree *t, const struct config_check *k)
 {
         char timeout[SPAN_TEXT], interval[SPAN_TEXT], out[SPAN_TEXT];

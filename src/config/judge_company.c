@@ -66,7 +66,8 @@ static bool is_among(char *const *names, const char *name)
         return false;
 }
 
-/* Validates the names in `after`, which also contains those of `restart-with`. */
+/* Reports unknown groups in `after`. That list also contains the groups from `restart-with`, so each error
+ * names the setting in which the user wrote the group. */
 static void judge_after_names(struct tree *t, const struct config *c, const struct config_group *g)
 {
         for (char *const *name = g->after; name && *name; name++)

@@ -7,8 +7,8 @@
 #include <stdio.h>
 #include <string.h>
 
-/* The number of nodes, including the primary, whose confirmation MariaDB's semi-synchronous replication can
- * wait for. */
+/* The number of nodes that are guaranteed to have an acknowledged write with MariaDB's semi-synchronous
+ * replication: the primary and one replica. */
 #define MARIADB_SET 2
 
 /* Validation within one group. */
@@ -190,7 +190,8 @@ static bool starts(const char *unit, const struct config_resource *copy)
         return strcmp(unit, "postgresql.service") == 0;
 }
 
-/* Returns the first replicated database whose server `service` would start on a shared node, or NULL. */
+/* Returns a replicated database whose server would also be started by the systemd unit of `service`, or NULL.
+ * `g` is the group of `service`. Only databases that can run on a node of `g` are considered. */
 static const struct config_resource *started_by(const struct config *c, const struct config_group *g,
                                                 const struct config_resource *service)
 {

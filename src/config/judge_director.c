@@ -102,8 +102,9 @@ static void judge_numbers(struct tree *t, const struct config_virtual *v)
                         v->name, v->quorum_down, v->quorum);
 }
 
-/* Returns the feature of `v` that the nftables backend lacks (director/nft/text.h), or NULL. With backend =
- * auto, such a problem is reported when the director starts. */
+/* Returns a description of a feature that `v` uses and the nftables backend lacks (director/nft/text.h), or
+ * NULL. This validation applies only to backend = nft. With backend = auto, an unsupported feature is
+ * reported when the director starts. */
 static const char *beyond_nft(const struct config_virtual *v)
 {
         static const char *const known[] = {"rr", "wrr", "sh", "mh"};
@@ -133,8 +134,9 @@ static void judge_nft_server(struct tree *t, const struct config_virtual *v, con
                         r->name, v->name);
 }
 
-/* Limits the number of servers. The fallback server counts, because drained and quiesced servers stay in the
- * table while it is in use. */
+/* Rejects a virtual service with more real servers than nftables supports. The fallback server is counted in
+ * addition to all others, because servers with weight 0 (drained or quiesced) stay in the table while the
+ * fallback is in use. */
 static void judge_nft_size(struct tree *t, const struct config_director *d, const struct config_virtual *v)
 {
         bool hashed = strcmp(v->scheduler, "sh") == 0 || strcmp(v->scheduler, "mh") == 0;
@@ -200,8 +202,9 @@ static bool same_key(const struct config_virtual *a, const struct config_virtual
         return ip_equal(&a->ip, &b->ip) && a->port == b->port && a->transport == b->transport;
 }
 
-/* Rejects `v` if it duplicates one of the first `count` services of `d`. The kernel has only one table, which
- * all directors on a node share. */
+/* Rejects the virtual service `v` if one of the first `count` services of director `d` has the same address,
+ * port and protocol, or the same mark. `v` may belong to another director, because all directors on a node
+ * share one kernel table. */
 static void judge_against(struct tree *t, const struct config_director *d, size_t count,
                           const struct config_virtual *v)
 {
@@ -229,7 +232,8 @@ static void judge_director(struct tree *t, const struct config *c, size_t group,
                         "the 'masquerade' setting requires backend = nft, because IPVS does not rewrite the client "
                         "address; remove the 'masquerade' setting, or set backend = nft");
         for (size_t i = 0; i < d->pool_count; i++)
-                /* The instances for all servers are alike, so validate the first. */
+                /* Each server has its own copy of the check. The copies differ only in their target, so
+                 * validating the first is enough. */
                 for (size_t k = 0; k < d->pool[i].check_count; k++)
                         if (d->pool[i].server_count > 0 && d->pool[i].check[k].check[0])
                                 judge_pool_check(t, d->pool[i].check[k].check[0]);
@@ -245,8 +249,9 @@ static void judge_director(struct tree *t, const struct config *c, size_t group,
         }
 }
 
-/* Validates the settings that affect all directors. The kernel has only one pair of sync daemons, and a
- * director with `sweep` would delete the services of the other directors. */
+/* Rejects settings that conflict when there are several directors. Only one director may set
+ * `sync-interface`, because the kernel has only one pair of sync daemons. No director may set `sweep`,
+ * because it would delete the services of the others. */
 static void judge_alone(struct tree *t, const struct config *c)
 {
         const struct config_resource *first = NULL;

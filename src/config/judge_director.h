@@ -3,8 +3,8 @@
 
 #include "config/tree.h"
 
-/* Servers per virtual service with backend = nft, including the fallback: one less than the number of slots in
- * director/nft/slots.h. */
+/* Maximum number of real servers per virtual service with backend = nft, including the fallback server. This
+ * is one less than the number of slots over which director/nft/slots.h distributes the connections. */
 #define NFT_SERVERS_MAX        1023
 #define NFT_HASHED_SERVERS_MAX 508 /* With the schedulers sh and mh. */
 

@@ -40,8 +40,9 @@ void judge_failure(struct tree *t, const struct config *c, const struct config_g
                         g->name, action);
 }
 
-/* Validates `restart-with` on an `everywhere` group. The dependent group restarts with the instance on its
- * own node, so each of its nodes must run an instance. */
+/* Validates the case in which the `restart-with` setting of `g` names an `everywhere` group. `g` then
+ * restarts together with the instance of that group on its own node. Every node of `g` must therefore run
+ * such an instance. */
 static void judge_providers(struct tree *t, const struct config *c, const struct config_group *g)
 {
         for (char *const *name = g->restart_with; name && *name; name++) {

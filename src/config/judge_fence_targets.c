@@ -12,13 +12,14 @@
 
 #define ADDRESS_KEYS "ip,ipaddr"
 #define PLUG_KEYS    "plug,port"
-/* Options that say how to talk to a device. Any other option might select a different device or machine. */
+/* Agent options that only control the login and the connection. Two fence sections that differ only in these
+ * options use the same device. Any other option might select a different device or machine. */
 #define SESSION_KEYS                                                                                         \
         "username,login,password,passwd,password_script,passwd_script,identity_file,community,lanplus,"      \
         "privlvl,cipher,auth,method,delay,power_wait,power_timeout,login_timeout,shell_timeout,retry_on,"    \
         "ssl,ssl_insecure,ssl_secure,verbose,userid,interface,priv,passwd_method"
 
-/* A device, as used for one node. */
+/* A fence device together with one of the nodes that it fences. */
 struct target {
         const struct config_fence *fence;
         const char *node;
@@ -51,7 +52,8 @@ static bool has_key(const char *entry, const char *keys)
         return text_has_word(keys, key);
 }
 
-/* Returns the value of the last entry with one of the keys, which is the one that an agent uses, or NULL. */
+/* Searches the KEY=VALUE strings in `entries` for any of the comma-separated `keys`. Returns the value of the
+ * last match, because a fence agent also uses the last one. Returns NULL if there is no match. */
 static const char *value_of(char **entries, const char *keys)
 {
         const char *value = NULL;
@@ -144,8 +146,9 @@ static bool level_switches_power(const struct config *c, int level, int node)
         return false;
 }
 
-/* Requires every fencing level to cut the power, because the success of any one level gives the vote to the
- * surviving node. */
+/* With `arbiter fence`, requires each fencing level to include a device that cuts the node's power. A node
+ * wins the tiebreaking vote as soon as any one level succeeds, so no level may leave the other node
+ * running. */
 static void judge_tiebreaker(const struct reporter *to, const struct config *c, const struct config_fence *f)
 {
         for (size_t i = 0; i < f->node_count; i++) {

@@ -155,7 +155,8 @@ static void judge_pair(struct tree *t, const struct config_group *og, const stru
                              "filesystem %s in group %s, defined on %s; choose a different device",
                              r->name, r->disk, o->name, og->name, place);
         else if (g != og && config_volume_group(r->disk) &&
-                 strncmp(r->disk, "/dev/mapper/", 12) != 0 && /* Multipath disks have such names too. */
+                 /* Skip names in /dev/mapper, which may be multipath disks rather than LVM volumes. */
+                 strncmp(r->disk, "/dev/mapper/", 12) != 0 &&
                  strncmp(o->disk, r->disk, config_volume_group(r->disk)) == 0)
                 tree_note(
                         t, r->place,

@@ -34,7 +34,8 @@ const char *address_unusable(const struct ip *ip)
         return NULL;
 }
 
-/* Addresses. For each of the three address settings, the i-th entries of all nodes form a link. */
+/* Addresses. A node has three address lists: `address`, `multicast` and `broadcast`. In each list, the i-th
+ * entries of all nodes form one heartbeat link. */
 
 struct list {
         const char *word;
@@ -51,8 +52,9 @@ static struct list list_of(const struct config_node *n, int which)
                             : (struct list){"broadcast", n->broadcast_count, n->broadcast};
 }
 
-/* Returns true for a link-local IPv6 address that is used only for heartbeats, which can find its interface.
- * All other traffic between nodes uses each node's first address, which therefore cannot be link-local. */
+/* Returns true if entry `i` is a link-local IPv6 address in a position where such an address is allowed: in
+ * the `address` list, but not first. Only the heartbeat code can determine the interface of a link-local
+ * address. All other traffic between nodes uses each node's first address. */
 static bool is_for_heartbeats(const struct list *l, size_t i)
 {
         return strcmp(l->word, "address") == 0 && i > 0 && l->ip[i].family == AF_INET6 &&

@@ -11,7 +11,8 @@ static bool lists(char *const *names, const char *name)
         return false;
 }
 
-/* Returns the name of a group that `g` starts after and that moves together with `g`, or NULL. */
+/* Returns the name of a group that prevents the live migration of `g`, or NULL. Such a group must start
+ * before `g` (`after`), must run on the same node (`with`), and runs on only one node at a time. */
 static const char *moving_provider(const struct config *c, const struct config_group *g)
 {
         for (char *const *name = g->after; name && *name; name++) {

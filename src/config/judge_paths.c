@@ -29,7 +29,8 @@ struct paths {
 
 /* Collecting the directories. */
 
-/* Removes repeated and trailing slashes, "." and "..". Symbolic links are known only at run time. */
+/* Copies `path` to `text`, removing repeated and trailing slashes and resolving "." and "..". Symbolic links
+ * are not resolved, because they are known only at run time. */
 static void normalize(const char *path, char text[static PATH_TEXT])
 {
         size_t used = 0;
@@ -109,7 +110,8 @@ static bool is_mounted_first(const struct config *c, const struct cluster_settin
         bool same_node = og->everywhere || s->group[inner->group].with >> outer->group & 1 ||
                          (og->node_count == 1 && ig->node_count == 1);
 
-        /* Replicas of databases and mirrors do not wait for other groups. */
+        /* Decide whether `inner` obeys the start order. The replicas of databases and mirrors do not: they
+         * run on standby nodes without waiting for other groups. */
         bool waits = inner->mount || inner->resource->kind == RESOURCE_GLUSTER || ig->node_count == 1;
 
         return waits && same_node && starts_after(s, inner->group, outer->group);
@@ -140,8 +142,9 @@ static void judge_in_group(struct tree *t, const struct path *outer, const struc
                      resource_kind_name(r->kind), r->name, inner->text, place, r->name);
 }
 
-/* Validates two paths of different groups. `outer` is a mount point, and `inner` is that directory or lies
- * below it. The error is reported for the later of the two. */
+/* Reports an error if the mount point `outer` could hide the directory `inner` of another group. `inner` is
+ * the same directory as `outer` or lies below it. The error is attached to whichever of the two resources
+ * comes later in the configuration. */
 static void judge_between_groups(struct tree *t, const struct config *c, const struct cluster_settings *s,
                                  const struct path *outer, const struct path *inner)
 {
@@ -180,8 +183,9 @@ static void judge_between_groups(struct tree *t, const struct config *c, const s
                         resource_kind_name(inner->resource->kind), inner->resource->name, ig->name, place);
 }
 
-/* Returns true for the conflicts that every release has refused. With any other conflict, havend still starts
- * after an upgrade (strict.h). */
+/* Returns true if all earlier releases also rejected this conflict. Only such a conflict prevents havend from
+ * starting. Other conflicts are tolerated at startup, so that an upgrade does not fail on a file that was
+ * valid before (strict.h). */
 static bool was_always_refused(const struct path *outer, const struct path *inner)
 {
         const char *o = outer->resource->name, *i = inner->resource->name;

@@ -26,8 +26,8 @@ static void judge_members(struct tree *t, const struct config *c, const struct c
         }
 }
 
-/* Rejects a replica whose delay reaches the `lag` of a group that reads from it, because that group could
- * never run there. */
+/* Rejects a node of the group `reader` whose replica has a `delay` of at least the group's `lag`. That
+ * replica would always lag too much, so the group could never run on the node. */
 static void judge_reader(struct tree *t, const struct config *c, const struct config_group *reader,
                          const struct config_resource *database)
 {

@@ -38,8 +38,9 @@ static void judge_nodes(struct tree *t, const struct config *c, const struct clu
                                 (long long)s->capacity[i] - (long long)left_on(s, i));
 }
 
-/* Returns the set of `g` and the groups that run with it. Returns 0 for an `everywhere` group, and for any
- * but the first group of the set, so that each set is validated once. */
+/* Returns the bit set of `g` and all groups that must run on the same node as `g`. So that callers process
+ * each such set once, returns 0 unless `g` is the group with the lowest index in its set. Also returns 0 for
+ * an `everywhere` group. */
 static uint64_t unit_of(const struct cluster_settings *s, uint8_t g)
 {
         uint64_t unit = s->group[g].with | 1ULL << g;
@@ -103,11 +104,12 @@ static size_t addresses_of(const struct config *c, uint64_t unit)
 #define ADDRESSES_IN_ALL (GROUPS_MAX * RESOURCES_MAX)
 #define NEVER            INT64_MAX
 
-/* Returns the largest number of virtual IPs that the node can receive within its capacity when other nodes
- * fail. This is a knapsack problem over the sets of groups. `apart` constraints are ignored. */
+/* Returns the largest number of virtual IPs that the node could hold when other nodes fail. This is a
+ * knapsack problem: choose the groups with the most addresses whose total load fits the node's capacity.
+ * Groups that must run together are chosen as one item. `apart` constraints are ignored. */
 static size_t most_addresses(const struct config *c, const struct cluster_settings *s, uint8_t node)
 {
-        /* least[n] is the smallest load that brings n addresses. */
+        /* least[n] is the smallest total load of any choice of groups that has exactly n addresses. */
         int64_t least[ADDRESSES_IN_ALL + 1] = {0};
         int64_t room = s->capacity[node] ? left_on(s, node) : NEVER - 1;
         size_t all = 0;

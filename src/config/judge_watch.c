@@ -116,7 +116,8 @@ static void judge_watch(struct tree *t, const struct config *c, const struct con
         for (size_t i = 0; i < w->service_count; i++) {
                 snprintf(who, sizeof(who), "service %s", w->service[i].name);
                 judge_depends(t, c, w->service[i].depends, w->service[i].place, who);
-                /* The instances for all hosts are alike, so validate the first. */
+                /* Each host has its own copy of the check. The copies differ only in their target, so
+                 * validating the first is enough. */
                 for (size_t k = 0; k < w->service[i].check_count; k++)
                         if (w->host_count > 0 && w->service[i].check[k].check[0])
                                 judge_check(t, w->service[i].check[k].check[0]);

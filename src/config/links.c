@@ -183,9 +183,9 @@ const struct config_serial *config_link_serial(const struct config *c, int link,
         return find_line(c, (size_t)node, (size_t)other, c->link[link].number);
 }
 
-/* The size of a leader's framed heartbeat without replicated state, and the bytes that each group adds
- * (docs/protocol.md). A test compares these values with real packets. Each byte takes ten bits on the
- * line. */
+/* Sizes for estimating a heartbeat on a serial line (docs/protocol.md). HEARTBEAT_BYTES is the size of the
+ * leader's heartbeat, with framing but without the replicated state. Each group adds GROUP_BYTES. A test
+ * compares these values with real packets. Each byte takes ten bits on the line. */
 #define HEARTBEAT_BYTES 190
 #define GROUP_BYTES     24
 

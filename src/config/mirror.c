@@ -72,7 +72,8 @@ static void command_put(const struct word *w, const struct target *from, struct 
 
 const struct value_type type_mirror_command = {"a command", command_set, command_put, list_drop};
 
-/* Returns true if a field of eight bytes holds the default of its setting. */
+/* Returns true if the setting has its default value. Works only for settings that are stored in an eight-byte
+ * field. */
 static bool is_default(const struct word *w, const struct target *from)
 {
         struct word at_start = *w;
@@ -140,6 +141,7 @@ const char *config_mirror_receiver_name(const struct word *w)
 
         if (w->offset < first || w->offset >= first + sizeof(struct config_mirror))
                 return NULL;
-        /* In a receiver's file, `owners` lists the addresses of the nodes. */
+        /* `owners` needs another name in a receiver's file, where that keyword already lists the addresses of
+         * the nodes. */
         return strcmp(w->name, "owners") == 0 ? "file-owners" : w->name;
 }

@@ -15,9 +15,9 @@ enum mirror_security { MIRROR_SECURITY_REPORT, MIRROR_SECURITY_REPLICATE };
 
 struct config_mirror {
         char **exclude;     /* NULL-terminated list of patterns, or NULL. */
-        span scrub;         /* 0 means off. */
+        span scrub;         /* Interval between full comparisons of the file contents; 0 means never. */
         int64_t scrub_rate; /* In bytes per second; 0 for no limit. */
-        span keep_deleted;  /* 0 means off. */
+        span keep_deleted;  /* How long deleted files are kept; 0 means that they are not kept. */
         int64_t keep_deleted_size;
         char **on_change; /* Argument list of the command, or NULL. */
         span on_change_delay;
@@ -28,9 +28,11 @@ struct config_mirror {
 struct word;
 struct value_type;
 
-/* These types print nothing for the default, so the canonical text of a file that does not use a setting stays the same. */
+/* Value types for the settings above. They print nothing for a default value, so adding such a setting to
+ * haven does not change the canonical text of a file that does not use it. */
 extern const struct value_type type_excludes, type_mirror_command, type_later_interval, type_later_span,
         type_later_bytes;
 
-/* Returns the name of the setting in a receiver's file, or NULL if receivers do not have the setting. */
+/* Returns the name that the mirror setting `w` has in the configuration file of a receiver, a server outside
+ * the cluster that gets a copy of the directory. Returns NULL if receivers do not have the setting. */
 const char *config_mirror_receiver_name(const struct word *w);

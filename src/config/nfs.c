@@ -51,8 +51,9 @@ static bool is_in(const char *path, const char *directory)
         return strncmp(path, directory, n) == 0 && (path[n] == '/' || path[n] == '\0');
 }
 
-/* Requires the exports and the recovery state to move with the group. Otherwise the new node has different
- * files, and clients get "stale file handle" errors. */
+/* Requires the exported directories and the clients' recovery state to be on storage that fails over with the
+ * group. Otherwise the new node would have different files, and clients would get "stale file handle"
+ * errors. */
 static void judge_places(struct tree *t, const struct config_group *g, const struct config_resource *r)
 {
         const struct config_resource *disk = config_filesystem(g);
@@ -84,7 +85,8 @@ static void judge_places(struct tree *t, const struct config_group *g, const str
                         r->name, g->name);
 }
 
-/* The server cannot listen on a virtual IP that is added after it has started. */
+/* Rejects an NFS server that listens on a virtual IP which comes later in the group. The address would not
+ * yet exist when the server starts. */
 static void judge_address_order(struct tree *t, const struct config_group *g, const struct config_resource *r)
 {
         char address[IP_TEXT];

@@ -49,7 +49,8 @@ void number_checks(struct config *c)
                 }
         for (size_t i = 0; i < c->node_count; i++)
                 for (size_t k = 0; k < c->node[i].check_count; k++, n++) {
-                        /* The space keeps this distinct from any group name. */
+                        /* A group name cannot contain a space, so this string cannot equal the one for a
+                         * group's check. */
                         snprintf(name, sizeof(name), "node %s/%s", c->node[i].name, c->node[i].check[k].name);
                         add(&all[n], n, &c->node[i].check[k], name);
                 }
@@ -58,7 +59,8 @@ void number_checks(struct config *c)
         for (size_t i = 1; i < count; i++) /* Resolve a hash collision with the next free number. */
                 if (all[i].check->id <= all[i - 1].check->id)
                         all[i].check->id = all[i - 1].check->id + 1;
-        for (size_t i = count; i-- > 0;) { /* If that exceeded INT32_MAX, use lower numbers instead. */
+        /* If resolving collisions pushed IDs above INT32_MAX, shift them back down. */
+        for (size_t i = count; i-- > 0;) {
                 uint32_t most = i + 1 < count ? all[i + 1].check->id - 1 : INT32_MAX;
                 if (all[i].check->id > most)
                         all[i].check->id = most;

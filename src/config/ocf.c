@@ -18,8 +18,8 @@ bool section_takes_parameters(const char *section)
         return strcmp(section, "ocf") == 0;
 }
 
-/* Agents are usually shell scripts that receive parameters in environment variables, so the name must be
- * valid in one. */
+/* The name must be valid as part of an environment variable's name, because agents are usually shell scripts
+ * that receive their parameters in the environment. */
 bool parameter_is_name(const char *word)
 {
         size_t n = 0;
@@ -185,8 +185,9 @@ int parameters_compare(const struct config_resource *a, const struct config_reso
 
 /* Agents that own data. */
 
-/* The agents in these two lists manage data that only one node at a time may write. For any other agent,
- * haven assumes that only its address must be unique. The group's `exclusive` setting overrides this. */
+/* The agents in these two lists manage data that only one node at a time may write, so their group defaults
+ * to exclusive = data. A group with only other agents defaults to exclusive = address. The user can override
+ * either default with the group's `exclusive` setting. */
 static const char *const disk_agents[] = {"heartbeat:Filesystem",
                                           "heartbeat:LVM",
                                           "heartbeat:LVM-activate",
@@ -230,7 +231,8 @@ bool ocf_owns_data(const struct config_resource *r)
         const char *type = find(r, "fstype=");
 
         if (r->promotable || r->live_migration)
-                return true; /* Only one instance may be promoted, or may run. */
+                /* Only one node at a time may have the promoted instance, or run the migratable resource. */
+                return true;
         for (size_t i = 0; type && strcmp(r->agent, "heartbeat:Filesystem") == 0 && i < COUNT(shared_types);
              i++)
                 if (strcmp(type, shared_types[i]) == 0)
@@ -239,9 +241,11 @@ bool ocf_owns_data(const struct config_resource *r)
                is_one_of(r->agent, data_agents, COUNT(data_agents));
 }
 
-/* Databases in the group are assumed to keep their data on the group's file systems. A strong quorum is
- * required too: two sides that both continue would keep taking the disks from each other, and clients would
- * get I/O errors from the side that has just lost them. */
+/* Every file system of the group must use SCSI reservations, and no OCF agent may manage a disk or be
+ * promotable. Databases in the group are assumed to keep their data on those file systems.
+ *
+ * The cluster must also be unable to split. If both sides of a partition continued, they would keep taking
+ * the disks from each other, and clients would get I/O errors from the side that has just lost them. */
 bool config_disks_shut_out(const struct config *c, const struct config_group *g)
 {
         if (config_may_split(c))

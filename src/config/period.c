@@ -101,8 +101,8 @@ const char *period_format(const struct config_period *p, char text[static PERIOD
         size_t n = 0;
 
         text[0] = '\0';
-        /* List the days from Monday on, and merge consecutive days into ranges. Omit a full week, unless the
-         * result would be empty. */
+        /* List the days from Monday on, and merge consecutive days into ranges. If the period covers all
+         * seven days and has time ranges, print only the time ranges. */
         for (int i = 1; i <= DAYS && (p->days != ALL_DAYS || p->time_count == 0); i++) {
                 int last = i;
 

@@ -127,7 +127,8 @@ char *config_text_as_meant(const struct config *c)
         if (!text)
                 abort();
         for (size_t i = 0; c->no_times && i < COUNT(times); i++) {
-                /* The first match is in the cluster section, which comes first. */
+                /* The cluster section is printed first, so the first match is its setting and not one of
+                 * another section. */
                 char *line = strstr(text, times[i]);
                 assert(line);
                 const char *next = strchr(line + 1, '\n');

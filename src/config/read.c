@@ -15,7 +15,8 @@
 #include <string.h>
 #include <sys/stat.h>
 
-/* Limits memory use. No reasonable file of 8 MiB has this many values. */
+/* Maximum number of values per file, which limits memory use. No real configuration comes near this limit,
+ * even at the maximum file size of 8 MiB. */
 #define VALUES_MAX 1000000
 
 #define SIGNS "{}()=,"
@@ -39,7 +40,7 @@ struct reader {
         char *word;       /* The text of the current token; large enough for the whole file. */
         size_t values;
         bool failed;
-        const char *setting; /* the name of the last setting, and the line of its value */
+        const char *setting; /* name of the last setting; its value is on line `setting_line` */
         int setting_line;
 };
 
@@ -122,7 +123,9 @@ static bool is_sign(const struct reader *r, char sign)
 
 /* Syntax errors. */
 
-/* Replaces the secrets in a word that an error message is about to quote. The caller frees the result. */
+/* Returns a copy of `word`, with secrets masked, for quoting in an error message. If the word is on the same
+ * line as the most recent setting, it may be the unquoted rest of that setting's value. The caller frees the
+ * result. */
 static char *shown_word(const struct reader *r, const char *word, int line)
 {
         return secret_stray_word(r->setting && line == r->setting_line ? r->setting : "", word);
@@ -249,8 +252,8 @@ static void read_list(struct reader *r, struct entry *e)
         }
 }
 
-/* Parses the values after '=' or '+='. The latter appends to the preceding entry if that is the same
- * setting. */
+/* Parses the value or list that follows '=' or '+='. With '+=', the values are appended to the immediately
+ * preceding entry if that entry is the same setting. Otherwise a new entry is added. */
 static void read_values(struct reader *r, struct entry *parent, const char *word, int line)
 {
         struct entry *last = parent->child_count ? parent->child[parent->child_count - 1] : NULL;

@@ -151,7 +151,8 @@ struct config_replica config_replica_on(const struct config_resource *database, 
         for (size_t i = 0; i < database->replica_count; i++)
                 if (strcmp(database->replica[i].node, node) == 0)
                         found = database->replica[i];
-        /* MariaDB has one synchronous replica, which must be able to take over. */
+        /* Add the implied settings. MariaDB has only one synchronous replica, which must be able to take
+         * over, so a MariaDB replica that is never promoted is also asynchronous. */
         found.asynchronous |=
                 found.delay.us != 0 || (found.never_promote && database->kind == RESOURCE_MARIADB);
         found.never_promote |= found.asynchronous;

@@ -4,7 +4,9 @@
 #include "config/config.h"
 #include "config/words.h"
 
-/* The first three types fill `replica` in a struct config_resource. None of the four prints its default. */
+/* Value types for `asynchronous`, `delay`, `never-promote` and `synchronous-strict`. The first three fill the
+ * array `replica` in a struct config_resource. All four print nothing when the setting has its default
+ * value. */
 extern const struct value_type type_asynchronous, type_delays, type_never_promote, type_later_bool;
 
 /* Returns the effective settings for one node. A delayed replica is asynchronous, and an asynchronous one is

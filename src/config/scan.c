@@ -173,7 +173,8 @@ static void scan_letter(struct scanner *s)
         s->at++;
 }
 
-/* Whether the unquoted value at `word` belongs to a setting such as password, or is a URL with a login or a query. */
+/* Returns whether the unquoted value at `word` belongs to a setting such as `password`, or is a URL with a
+ * login or a query. */
 static bool may_be_secret(const struct scanner *s, const char *word)
 {
         const char *end = word, *name;

@@ -32,7 +32,7 @@ static void hide_login(const char *text, FILE *to)
         url_print_masked(text, strlen(text), false, to);
 }
 
-/* sip:USER:PASSWORD@HOST */
+/* Masks the password in sip:USER:PASSWORD@HOST. */
 static void hide_sip_password(const char *text, FILE *to)
 {
         const char *user = strchr(text, ':'), *colon = user ? strchr(user + 1, ':') : NULL;
@@ -104,8 +104,9 @@ char *secret_parameter(const char *name, const char *value)
         return result;
 }
 
-/* Returns true if `value`, the argument of this option, is probably a secret, as for --password or
- * --auth-token. For many programs, -p is a port instead. */
+/* Returns true if the command-line option at `option` (`n` bytes long) probably takes a secret as its
+ * argument, as --password and --auth-token do. `value` is that argument. A number after -p is taken to be a
+ * port, not a password. */
 static bool asks_for_secret(const char *option, size_t n, const char *value)
 {
         char name[64];
@@ -113,15 +114,16 @@ static bool asks_for_secret(const char *option, size_t n, const char *value)
         snprintf(name, sizeof(name), "%.*s", (int)n, option);
         if (name[0] == '-' && name[1] == '-' && secret_is_named(name))
                 return true;
-        /* Nagios plugins: -p PASSWORD (or a port), -C COMMUNITY (or days), -a USER:PASSWORD. ipmitool: -P. curl: -u. */
+        /* Nagios plugins use -p PASSWORD (or a port), -C COMMUNITY (or a number of days) and -a
+         * USER:PASSWORD. ipmitool uses -P, and curl uses -u. */
         size_t number = strspn(value, "0123456789"), length = strcspn(value, " \t");
         bool login = memchr(value, ':', length) != NULL;
         return number < length && !strchr(name, ',') &&
                (text_has_word("-p,-P,-C", name) || (login && text_has_word("-a,-u,--user", name)));
 }
 
-/* The position of a secret within an argument, or 0: -pPASSWORD, --password=PASSWORD, PGPASSWORD=PASSWORD, or the header
- * 'Authorization: ...'. */
+/* Returns the offset of a secret within an argument, or 0 if there is none. Recognizes -pPASSWORD,
+ * --password=PASSWORD, PGPASSWORD=PASSWORD, and headers such as 'Authorization: ...'. */
 static size_t secret_offset(const char *word, size_t n)
 {
         size_t name = strcspn(word, "=:/ \t");
@@ -137,7 +139,8 @@ static size_t secret_offset(const char *word, size_t n)
                        : 0;
 }
 
-/* The end of an argument that may contain quoted spaces. A quote that is not closed belongs to an enclosing argument. */
+/* Returns the end of an argument that may contain quoted spaces. A quote that is not closed belongs to an
+ * enclosing argument. */
 static const char *argument_end(const char *word)
 {
         bool in_single = false, in_double = false;
@@ -152,7 +155,7 @@ static const char *argument_end(const char *word)
         }
 }
 
-/* An argument that may contain a URL. */
+/* Prints an argument, and masks the secrets in it if it contains a URL. */
 static void hide_in_url(const char *word, size_t n, FILE *to)
 {
         const char *scheme_end = memmem(word, n, "://", 3);
@@ -167,7 +170,8 @@ static void hide_in_url(const char *word, size_t n, FILE *to)
         fprintf(to, "%.*s", (int)(n - length), word + length);
 }
 
-/* What looks like a password among the arguments. The words of a quoted script, as in sh -c '...', are examined too. */
+/* Masks everything in a command line that looks like a password. The words of a quoted script, as in sh -c
+ * '...', are examined too. */
 static void hide_arguments(const char *text, FILE *to)
 {
         bool secret = false; /* The next argument is a secret. */
@@ -328,10 +332,11 @@ void config_print_for_all(const struct config *c, FILE *to)
         walk(c->text, print_line, to);
 }
 
-/* --- secrets that other programs might quote --- */
+/* Registering the secrets that other programs might print. */
 
-/* A program may print only a part of a hidden value, such as the token of "Bearer TOKEN". The first part counts, and so does
- * every part that does not look like an ordinary word. The host after a login does not. */
+/* Registers the parts of a secret, because a program may print only one part, such as the token in "Bearer
+ * TOKEN". A part must have at least PART_MIN bytes, and must either come first or not look like an ordinary
+ * word. The host name after a login is not registered. */
 static void register_parts(const char *text, size_t length)
 {
         const char *at = memrchr(text, '@', length), *end = at ? at : text + length;
@@ -359,7 +364,8 @@ static void register_secret(const char *text, size_t length)
         register_parts(text, length);
 }
 
-/* Registers the parts of `raw` that `hide` replaces. */
+/* Registers the secrets in `raw`. They are found by masking `raw` with `hide`, and then locating the text
+ * that each *** has replaced. */
 static void register_hidden(hide_fn *hide, const char *raw)
 {
         char *hidden = hidden_by(hide, raw), *kept = hidden;
@@ -373,7 +379,8 @@ static void register_hidden(hide_fn *hide, const char *raw)
                 const char *end = next ? memmem(raw, left, kept, n) : raw + (left > n ? left - n : 0);
                 if (!end)
                         end = raw + left;
-                /* An argument such as that of "mkdir -p" is a file, and error messages must be able to name it. */
+                /* Skip an absolute path, such as the argument of "mkdir -p", because error messages must be
+                 * able to name the file. */
                 if (hide != hide_arguments || raw[strspn(raw, QUOTES)] != '/')
                         register_secret(raw, (size_t)(end - raw));
                 raw = end;
@@ -381,7 +388,9 @@ static void register_hidden(hide_fn *hide, const char *raw)
         free(hidden);
 }
 
-/* A variable, header or parameter. Most of these are no secrets, and a program that prints one should be understood. */
+/* Registers the value of a variable, header or parameter if its name suggests a secret, and otherwise only
+ * the secrets within the value. Most such values are not secret, and masking them would make a program's
+ * output hard to understand. */
 static void register_named(const char *name, size_t length, const char *value)
 {
         char text[64];

@@ -16,7 +16,9 @@ bool secret_is_named(const char *name);
 /* Returns the value of an OCF agent's parameter with its secrets masked, including those within a list of
  * options. The caller frees the result. */
 char *secret_parameter(const char *name, const char *value);
-/* A word that follows the value of `setting` in a syntax error, and may be the rest of that value. The caller frees the result. */
+/* Returns a masked copy of a word that a syntax error quotes. The word follows the value of `setting`, and
+ * may be the rest of that value. The caller frees the result. */
 char *secret_stray_word(const char *setting, const char *word);
-/* Passes the secrets of the configuration to redact_add(). */
+/* Registers each secret in the configuration with redact_add(), so that the secret is masked if another
+ * program prints it. */
 void secret_register(const struct config *c);

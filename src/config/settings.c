@@ -31,7 +31,8 @@ static void set_copies(const struct config *c, const struct config_resource *cop
         if (!copy)
                 return;
         to->copies = true;
-        /* MariaDB's semi-synchronous replication waits for any one replica. */
+        /* MariaDB gets at most one synchronous replica, because its semi-synchronous replication waits for
+         * only one acknowledgement. 0 means no limit. */
         to->copies_max = copy->kind == RESOURCE_MARIADB ? 1 : 0;
         text_copy(to->copies_unit, sizeof(to->copies_unit),
                   copy->kind == RESOURCE_MARIADB ? "transactions" : "bytes");
@@ -78,8 +79,9 @@ static uint64_t bits(const struct config *c, char *const *names)
         return found;
 }
 
-/* Records the `with` and `apart` constraints of group `g`. They apply to both groups, whichever one declares
- * them. The exception is `with` an `everywhere` group, which is recorded one-way in `company`. */
+/* Records the `with` and `apart` constraints of group `g` in the bit masks of both groups involved, because
+ * these constraints are symmetric. There is one exception: if `with` names an `everywhere` group, only `g` is
+ * constrained, and that group is recorded in the mask `company` of `g`. */
 static void set_both(struct cluster_settings *s, uint8_t g, uint64_t with, uint64_t apart)
 {
         for (uint8_t o = 0; o < s->group_count; o++) {
@@ -114,8 +116,9 @@ static void close_with(struct cluster_settings *s)
         }
 }
 
-/* Computes the transitive closure of `company`. A failure of an `everywhere` group also stops the
- * `everywhere` groups that run with it, and so affects the groups that depend on those. */
+/* Computes the transitive closure of `company`, the set of `everywhere` groups that a group must run with. If
+ * A needs the `everywhere` group B, and B needs the `everywhere` group C, then a failure of C stops B. A
+ * therefore needs C too. */
 static void close_company(struct cluster_settings *s)
 {
         for (uint8_t via = 0; via < s->group_count; via++)

@@ -16,8 +16,9 @@
  * or 3.7 MiB with all defaults as config_print() writes them. */
 #define FILE_SIZE_MAX (8 * 1024 * 1024)
 
-/* Returns true if the file's type, size and mode are acceptable. Commands in the file run as the user who
- * reads it, which is usually root. */
+/* Returns true if the file is a regular file of acceptable size. When root reads the file, it must also not
+ * be world-writable, because the commands in the file will run as root. Otherwise returns false with the
+ * reason in `why`. */
 static bool is_good(const char *path, const struct stat *st, char why[static SOURCE_WHY])
 {
         if (!S_ISREG(st->st_mode))
@@ -34,8 +35,8 @@ static bool is_good(const char *path, const struct stat *st, char why[static SOU
         return false;
 }
 
-/* Warns if a user other than root can write the file, and so gain root privileges. That is often intended,
- * but is sometimes a side effect of `cp -p`. */
+/* Writes a warning to `why` if a user other than root can write the file, and so gain root privileges. This
+ * is not an error, because it is often intended. Sometimes, however, it is a side effect of `cp -p`. */
 static void look_at_owner(const char *path, const struct stat *st, char why[static SOURCE_WHY])
 {
         why[0] = '\0';

@@ -36,8 +36,8 @@ struct mistake {
 
 struct tree {
         struct entry *root;
-        /* The name of the top level in the settings table, or NULL if the table does not describe this
-         * file. */
+        /* The section name under which the settings table (words.h) lists this file's top level: "root" for
+         * haven.conf. NULL for a file that the table does not describe, such as a witness's. */
         const char *vocabulary;
         size_t file_count;
         char *file[CONFIG_FILES_MAX]; /* In the order in which they were read; 0 is the main file. */
@@ -61,8 +61,8 @@ void tree_mistake(struct tree *t, struct config_place where, const char *format,
 void tree_note(struct tree *t, struct config_place where, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
 #define PLACE_TEXT 320
-/* Formats `where` as "line 7", or as "line 7 of FILE" if it is not in the file `from`, for which the message
- * is reported. Returns `text`. */
+/* Formats the position `where` for use in a message about the file with index `from`. The result is "line 7"
+ * if `where` is in that same file, and otherwise "line 7 of FILE". Returns `text`. */
 const char *tree_place(const struct tree *t, int from, struct config_place where,
                        char text[static PLACE_TEXT]);
 /* Returns true once MISTAKES_MAX errors have been recorded, so that the caller can stop looking for more. */

@@ -35,7 +35,8 @@ const char *unfence_key(const struct config *c, const struct config_fence *f, in
         const char *key = fence_entry(f->option, "key");
 
         key = key ? key : fence_entry(f->plug, c->node[node].name);
-        if (key || !is_agent(f, "fence_scsi")) /* The key of fence_mpath must match multipath.conf. */
+        /* Generate a key only for fence_scsi. The key of fence_mpath must match multipath.conf. */
+        if (key || !is_agent(f, "fence_scsi"))
                 return key;
         /* The agent compares keys as text, so the first digit must not be 0. */
         text_format(generated, UNFENCE_KEY, "%08" PRIx32 "%08" PRIx32, text_id(c->cluster) | 0x10000000,
@@ -77,7 +78,8 @@ static bool is_key(const char *key)
         return n > 0 && n <= KEY_DIGITS && key[n] == '\0' && key[0] != '0';
 }
 
-/* Returns another node that has the same key in `f` or in an earlier section, or -1. */
+/* Returns the index of another node that also uses `key`, or -1. `key` belongs to the node at position
+ * `index` in `f`. Only earlier nodes of `f` and earlier fence sections are searched. */
 static int other_owner(const struct config *c, const struct config_fence *f, size_t index, const char *key)
 {
         char generated[UNFENCE_KEY];
@@ -183,8 +185,9 @@ bool fence_only_isolates(const struct config *c, int node)
         return false;
 }
 
-/* Rejects storage fencing alone if both sides of a partition can have a quorum. The fenced side would keep
- * its groups, or start them once it has been unfenced. */
+/* Rejects a fencing level that only cuts off the storage, if both sides of a network partition can have a
+ * quorum. The fenced node would keep running its groups, or would start them again once it has been
+ * unfenced. */
 static void judge_quorum(struct tree *t, const struct config *c, const struct config_fence *f)
 {
         for (size_t i = 0; config_may_split(c) && i < f->node_count; i++) {

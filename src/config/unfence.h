@@ -17,11 +17,15 @@ const char *unfence_key(const struct config *c, const struct config_fence *f, in
                         char generated[static UNFENCE_KEY]);
 /* Returns true if the node has to unfence itself with this device. */
 bool unfence_applies(const struct config_fence *f, int node);
-/* Returns true if the node can count as fenced although it has only lost its access to the storage. */
+/* Returns true if one of the node's fencing levels relies on storage fencing (`unfence = yes`) and has no
+ * device that cuts the power. The node can then count as fenced while it is still running. */
 bool unfence_leaves_running(const struct config *c, int node);
-/* As unfence_leaves_running(), but also for a device that disables a switch port and has no unfencing. */
+/* Returns true if one of the node's fencing levels only disconnects the node and does not cut its power.
+ * Unlike unfence_leaves_running(), this also covers devices without `unfence`, such as one that disables a
+ * switch port. */
 bool fence_only_isolates(const struct config *c, int node);
-/* Returns a digest that changes whenever the node has to repeat the unfencing. */
+/* Returns a hash of the settings in `f` that determine the node's access to the storage. When the hash
+ * changes, the node must unfence itself again. */
 uint32_t unfence_digest(const struct config *c, const struct config_fence *f, int node);
 
 void judge_unfence(struct tree *t, const struct config *c);

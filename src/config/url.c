@@ -14,7 +14,8 @@ static const char *find_any(const char *text, const char *end, const char *chara
         return text;
 }
 
-/* In http://anna:a/b@host/, the password contains a '/', so its first part looks like an invalid port. */
+/* Returns whether the URL seems to have a password with an unescaped '/'. In http://anna:a/b@host/, the first
+ * part of the password looks like an invalid port. */
 static bool has_unescaped_password(const char *host, const char *path, const char *end)
 {
         const char *port = find_any(host, path, ":");

@@ -262,7 +262,9 @@ static void choice_put(const struct word *w, const struct target *from, struct t
 
 const struct value_type type_choice = {"a keyword", choice_set, choice_put};
 
-/* The first choice is not printed, so that the canonical text of a file without the setting is the same in all releases. */
+/* Prints the keyword, unless it is the first choice, which is the default. This type is for settings that
+ * were added after the first release. Omitting the default keeps the canonical text of a file without the
+ * setting the same in all releases. */
 static void later_choice_put(const struct word *w, const struct target *from, struct texts *to)
 {
         if (*FIELD(int, w, from) != 0)
@@ -271,7 +273,8 @@ static void later_choice_put(const struct word *w, const struct target *from, st
 
 const struct value_type type_later_choice = {"a keyword", choice_set, later_choice_put};
 
-/* Like type_later_choice, but for a number whose default is 0. */
+/* Prints the number, unless it is the default 0. As with later_choice_put(), this keeps the canonical text
+ * the same in all releases. */
 static void later_int_put(const struct word *w, const struct target *from, struct texts *to)
 {
         if (*FIELD(int, w, from) != 0)

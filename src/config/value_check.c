@@ -49,8 +49,9 @@ static void string_drop(const struct word *w, const struct target *of)
 
 const struct value_type type_string = {"a string", string_set, string_put, string_drop};
 
-/* Checks the scheme and the host, and rejects spaces. libcurl validates the rest in the helper process; it is
- * not loaded here just for this. */
+/* Returns true if the URL has a valid scheme and host, and no spaces. The rest of the URL is validated by
+ * libcurl in the helper process that uses it. Loading libcurl into this process only for validation is not
+ * worthwhile. */
 static bool url_is_good(const char *text, char *why, size_t size)
 {
         size_t scheme = strncmp(text, "http://", 7) == 0 ? 7 : strncmp(text, "https://", 8) == 0 ? 8 : 0;
@@ -212,8 +213,8 @@ static void list_drop(const struct word *w, const struct target *of)
         *list = NULL;
 }
 
-/* The field name must be a token (RFC 9110, section 5.1). The value must not contain control characters,
- * which could start another header line. */
+/* Validates an HTTP header and adds it to the list. The field name must be a token (RFC 9110, section 5.1).
+ * The value must not contain control characters, which could start another header line. */
 static int header_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
 {
         size_t name = strcspn(text, ":");
@@ -252,8 +253,8 @@ static int answer_set(const struct word *w, const struct target *to, const char 
 
 const struct value_type type_answers = {"answers", answer_set, list_put, list_drop};
 
-/* Follows RFC 1123, section 2.1, but also allows '_', which some names contain. The last label must not be a
- * number. A trailing dot marks a fully qualified name. */
+/* Returns true if `text` is a host name according to RFC 1123, section 2.1. '_' is allowed too, because some
+ * real names contain it. The last label must not be a number. A trailing dot marks a fully qualified name. */
 static bool is_host_name(const char *text)
 {
         size_t part = 0, n = strlen(text), whole = n > 1 && text[n - 1] == '.';
@@ -423,7 +424,8 @@ static void bytes_put(const struct word *w, const struct target *from, struct te
 
 const struct value_type type_bytes = {"a number of bytes", bytes_set, bytes_put};
 
-/* The penalty is printed only if it is set, because it applies only to the checks of nodes. */
+/* Parses `penalty` like any integer. The setting has its own type only so that penalty_put() can omit the
+ * default 0, because `penalty` is valid only in the checks of nodes. */
 static int penalty_set(const struct word *w, const struct target *to, const char *text, char *why,
                        size_t size)
 {

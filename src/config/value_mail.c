@@ -24,8 +24,9 @@ static bool is_bare(const char *text, size_t n)
                (!at || (at + 1 < text + n && !memchr(at + 1, '@', (size_t)(text + n - at - 1))));
 }
 
-/* Looks for misleading characters. The display name before `open`, the '<', is free text, in which only
- * invisible characters are errors. */
+/* Returns true if the email address contains a misleading character, which `trap` then describes. `open`
+ * points to the '<' in "Name <address>", or is NULL. The display name before the '<' is free text, so only
+ * invisible characters count there. */
 static bool address_misleads(const char *text, const char *open, char trap[static TRAP_TEXT])
 {
         for (const char *c = text; open && c < open; c++)

@@ -27,7 +27,7 @@ static int nodes_set(const struct word *w, const struct target *to, const char *
         if (i < 0) {
                 for (size_t n = 0; n < to->config->node_count; n++)
                         known[n] = to->config->node[n].name;
-                /* The name may differ only in its domain or case. */
+                /* For the hint, first look for a node whose name differs only in its domain or case. */
                 int host = config_find_host(to->config, text);
                 const char *meant = host >= 0 ? known[host] : nearest(text, known, to->config->node_count);
                 snprintf(why, size, "is not a node of this cluster%s%s%s", meant ? "; did you mean " : "",

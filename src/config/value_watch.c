@@ -216,7 +216,8 @@ static void after_put(const struct word *w, const struct target *from, struct te
 
 const struct value_type type_after = {"a number or a duration", after_set, after_put};
 
-/* Stores the number at `offset` and the duration at `count_offset`. */
+/* Parses a rate such as "6 in 10m". Stores the number in the field at `w->offset`, and the duration in the
+ * field at `w->count_offset`. */
 static int rate_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
 {
         long n;

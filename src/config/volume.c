@@ -16,7 +16,8 @@ size_t config_volume_group(const char *device)
                 const char *slash = strchr(name, '/');
                 return slash && slash[1] && !strchr(slash + 1, '/') ? (size_t)(slash + 1 - device) : 0;
         }
-        /* The format is GROUP-NAME, and a '-' within either part is doubled. */
+        /* A name in /dev/mapper is GROUP-VOLUME, where each '-' within either part is doubled. Find the
+         * single '-'. */
         for (name += 7; *name; name++)
                 if (name[0] == '-' && name[1] != '-')
                         return name[1] ? (size_t)(name + 1 - device) : 0;

@@ -19,7 +19,8 @@ static void enter(struct sections *s, const char *line)
         s->depth++;
         assert(s->depth <= SCAN_DEPTH_MAX);
         s->kind[s->depth][0] = '\0';
-        /* Copy the line first, because sscanf() takes the length of its whole input, which is long. */
+        /* Copy the line first. sscanf() calls strlen() on its input, which here would be all the remaining
+         * text. */
         snprintf(head, sizeof(head), "%.*s", (int)strcspn(line, "{\n"), line);
         sscanf(head, "%31s %31[^ ]", word, s->kind[s->depth]);
         strcpy(s->name[s->depth], section_inside(s->name[s->depth - 1], word));

@@ -591,8 +591,9 @@ const struct word *word_at(size_t i)
         return i < check_words_count ? &check_words[i] : NULL;
 }
 
-/* The cached rows of one type of section. A large file has thousands of sections, but few types. Truncating
- * `section` and `kind` is harmless, because all names in the table are shorter. */
+/* A cache entry: the table rows that apply to one type of section. A large file has thousands of sections,
+ * but few types. `section` and `kind` may be truncated copies. That cannot cause a false match, because all
+ * names in the table are shorter than these fields. */
 struct rows {
         bool known;
         char section[NAME_SIZE], kind[NAME_SIZE];

@@ -11,7 +11,8 @@
 
 #include "config/tree.h"
 
-#define WORDS_MAX 96 /* Settings per section. "check" counts the settings of all check types. */
+/* Maximum number of settings per section. For "check", the settings of all check types count together. */
+#define WORDS_MAX 96
 
 struct word;
 
@@ -53,7 +54,9 @@ struct word {
         const char *const *choices; /* In the order of the enum; NULL-terminated. */
         /* The default in file syntax, or NULL. Text in <> describes a computed default. */
         const char *fallback;
-        const char *at_first; /* See the top of this file; NULL if unchanged since the first release. */
+        /* For the digest: the default as the first release printed it, or "" if that release lacked the
+         * setting. NULL if the setting is unchanged since then. See the top of this file. */
+        const char *at_first;
         const char *help;
 };
 
@@ -105,9 +108,9 @@ char *word_text(const struct word *w, const struct target *from);
 /* Writes `text`, in quotes if the scanner would not read it as a single token. */
 void quoted_print(const char *text, FILE *to);
 
-/* Append a copy of `text` to a NULL-terminated list of strings, which is NULL while empty. Both functions
- * return 0, or -EINVAL with the reason in `why` if the list already has `most` entries. list_add_once() also
- * rejects a duplicate. */
+/* Both functions append a copy of `text` to a NULL-terminated list of strings, which is NULL while empty.
+ * They return 0, or -EINVAL with the reason in `why` if the list already has `most` entries. list_add_once()
+ * also rejects a duplicate. */
 int list_add(char ***list, const char *text, size_t most, char *why, size_t size);
 int list_add_once(char ***list, const char *text, size_t most, char *why, size_t size);
 void list_put(const struct word *w, const struct target *from, struct texts *to);

@@ -53,8 +53,8 @@ enum api_right core_access(void *user, const struct peer *p)
         const struct core *core = user;
         const struct config *c = core->config;
 
-        /* Group root owns the control socket. Its members may give commands when no operators are configured,
-         * so they keep that right when operators are configured. */
+        /* The control socket belongs to the group root, so members of that group can give commands when no
+         * operators are configured. Configuring operators must not take this right away from them. */
         if (p->uid == 0 || peer_in_group(p, 0) || is_among(c->operators, c->operator_count, p))
                 return API_MAY_ORDER;
         if (core_web_is(core, p->pid))
@@ -85,7 +85,9 @@ void core_access_tell(struct core *core, const struct request *r, const struct p
         char what[REQUEST_TEXT], name[32], login[32], text[REQUEST_TEXT + 80];
         bool behind = by->login != (uid_t)-1 && by->login != by->uid;
 
-        if (r->kind == REQUEST_ADMIN) /* These requests change nothing by themselves and are frequent. */
+        /* An "admin" request is not logged, because such requests are frequent and change nothing by
+         * themselves. */
+        if (r->kind == REQUEST_ADMIN)
                 return;
         request_describe(r, what, sizeof(what));
         if (core_web_is(core, by->pid)) /* haven-web sends the name of the logged-in user in the request. */

@@ -18,7 +18,9 @@
 #define RETRY_FIRST  span_s(2)
 #define RETRY_LAST   span_s(60)
 #define SESSIONS_MAX (NODES_MAX + 8)
-#define ASK_TIMES    3 /* The request for the port is repeated, because a heartbeat can be lost. */
+/* Number of heartbeats that carry a request to open the port. It is more than one because a heartbeat can be
+ * lost. */
+#define ASK_TIMES 3
 
 struct listener {
         uv_poll_t poll;
@@ -92,7 +94,9 @@ static void on_connection(uv_poll_t *poll, int status, int events)
 
         if (fd == -1) {
                 if (errno == EMFILE || errno == ENFILE || errno == ENOMEM || errno == ENOBUFS)
-                        uv_poll_stop(poll); /* The next request for the port resumes polling. */
+                        /* Stop polling, which would otherwise spin while resources are short. The next call
+                         * of core_admin_asked() resumes polling. */
+                        uv_poll_stop(poll);
                 return;
         }
         ip_from_sockaddr((struct sockaddr *)&from, &ip);
@@ -128,8 +132,8 @@ static int listen_on(struct listener *l, const struct ip *ip, uint16_t port)
         return 0;
 }
 
-/* Returns false if an earlier link has the same address. A node can use one address for several types of
- * heartbeat link. */
+/* Returns whether `link` is the first heartbeat link on which this node has the address `ip`. Several links
+ * can share an address, but only one socket can listen on it. */
 static bool is_first_use(const struct core *core, int link, const struct ip *ip)
 {
         for (int i = 0; i < link; i++)
@@ -291,7 +295,8 @@ void core_admin_command(struct core *core, const struct request *r, struct api_r
         }
 }
 
-/* The deadline of `haven apply --confirm`. The file is in the run directory, and contains "ID DEADLINE" (admin/version.c). */
+/* Reads the deadline of `haven apply --confirm`, and returns false if there is none. The file is in the run
+ * directory, and contains "ID DEADLINE" (admin/version.c). */
 static bool read_deadline(const struct core *core, instant *ret_deadline)
 {
         char path[PATH_SIZE], line[64] = "";
@@ -332,8 +337,8 @@ void core_admin_open(struct core *core)
                 want_sync();
 }
 
-/* Running sessions are not killed, because a reload that one of them requested can be the reason why this
- * process exits. */
+/* The haven-admin processes that serve connections are left running. One of them may have requested the
+ * reload that makes this process exit, and must be able to finish its work. */
 void core_admin_close(void)
 {
         close_port();

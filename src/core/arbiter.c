@@ -17,7 +17,7 @@ void core_arbiter_said(struct core *core, const char *format, ...)
         va_end(args);
 }
 
-/* The result continues the sentence "HOST responds in TIME". */
+/* The returned text is meant to be appended to "HOST responds in TIME". */
 const char *core_arbiter_result(enum arbiter_ask ask, bool yes, bool lost, bool older)
 {
         if (older)
@@ -38,8 +38,9 @@ static void answer(struct core *core, bool yes, instant asked, const char *text)
                                  .kind = CLUSTER_EV_ARBITER, .yes = yes, .asked = asked, .text = text});
 }
 
-/* Returns whether none of this node's interfaces has a carrier. Such a node misses heartbeats because it is
- * isolated itself, so it must not conclude that the other nodes have failed. */
+/* Returns whether no interface with one of this node's addresses or virtual IPs has a carrier. Such a node
+ * misses heartbeats because it is isolated itself, so it must not conclude that the other nodes have
+ * failed. */
 static bool cut_off(const struct core *core)
 {
         const struct config_node *n = &core->config->node[core->self];
@@ -58,7 +59,9 @@ static bool cut_off(const struct core *core)
                         if (address_carrier(a))
                                 return false;
                 }
-        return known; /* Without node addresses or virtual IPs, there is no interface to test. */
+        /* No interface has a carrier. But if the configuration has neither node addresses nor virtual IPs, no
+         * interface was tested, and the node does not count as isolated. */
+        return known;
 }
 
 static void on_ping(void *user, const struct ping_answer *a)

@@ -16,7 +16,8 @@ enum arbiter_fault {
 struct arbiter_diagnosis {
         enum arbiter_fault fault;
         char cause[PROBLEM_TEXT_SIZE];
-        const char *remedy; /* NULL: use the general remedy for the fault */
+        /* advice for the operator; if NULL, the default advice for this type of fault is shown */
+        const char *remedy;
 };
 
 /* Each of these functions describes the fault of one arbiter in *ret, which the caller must have zeroed. *ret
@@ -28,7 +29,8 @@ void core_arbiter_disk_diagnose(const struct core *core, struct arbiter_diagnosi
 
 /* Returns how long `arbiter ping` waits for a reply from a ping target. */
 span core_arbiter_ping_timeout(const struct core *core);
-/* Starts the probes of the ping targets that are due, and raises a problem for each target that fails. If all
- * targets fail, fills in *ret instead. */
+/* Starts each probe of a ping target that is due, and evaluates the results so far. If at least one target
+ * works, reports each failing target to `to` as a separate problem. If all targets fail, the arbiter as a
+ * whole is unusable, and the function describes that fault in *ret instead. */
 void core_arbiter_ping_diagnose(struct core *core, const struct problem_sink *to,
                                 struct arbiter_diagnosis *ret);

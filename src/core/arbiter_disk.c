@@ -70,9 +70,10 @@ void core_arbiter_disk_keys(struct core *core, const struct keyring *keys)
         sodium_memzero(&derived, sizeof(derived));
 }
 
-/* Until the replicated state has assigned this node its index, the disk slot with that index might belong to
- * another node. The nodes of a new cluster are an exception: they take their indices from the configuration
- * file, which all of them share. */
+/* Each node writes to the disk slot that has its index. The index is final once the replicated state lists
+ * this node under it; before that, the slot might belong to another node. A new cluster has no replicated
+ * state yet. Its nodes take their indices from the configuration file, which is safe because all of them have
+ * the same file. */
 bool core_numbered(const struct core *core)
 {
         const struct document *d = cluster_document(core->brain);

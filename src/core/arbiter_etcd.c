@@ -25,9 +25,10 @@
 /* Maximum number of compare-and-swap attempts for one request. An attempt fails if another node has changed
  * the key first. */
 #define TRIES_MAX 4
-/* Number of consecutive renewals that are written to etcd before this node switches to renewing by reading
- * (cluster/register.h). This normally takes a minute. A node that is merely restarted within that time finds
- * the usual key, whichever release it runs. */
+/* Number of consecutive lease renewals that this node writes to etcd before it stops writing. It then moves
+ * the value to a second etcd key, and renews the lease by only reading that key (cluster/register.h).
+ * Reaching this number normally takes a minute. The delay is for older releases, which know only the first
+ * key: a node that restarts within that minute still finds the value there. */
 #define QUIET_AFTER 600
 /* Timeout in seconds of core_arbiter_etcd_votes(). haven-etcd makes two requests, and each gets half of this
  * time. */
@@ -225,8 +226,9 @@ static void tell(struct etcd_way *w)
         tell_brain(w);
 }
 
-/* Reports a renewal that succeeded although etcd refused the write. A full etcd must not end the lease of the
- * surviving node, so the lease is renewed on the basis of the read alone. */
+/* Tells the state machine that the lease was renewed, although etcd refused to store the renewal. An etcd
+ * that is out of space must not cost the surviving node its lease, so the preceding read of the key is
+ * accepted as the renewal. */
 static void tell_unwritten(struct etcd_way *w)
 {
         log_trouble(w, w->reply.text);
@@ -246,7 +248,9 @@ static void judge(struct etcd_way *w)
                 return;
         }
         if (w->tries++ == TRIES_MAX)
-                return; /* The state machine repeats the request within one heartbeat interval. */
+                /* Give up without an answer. The state machine repeats the request within one heartbeat
+                 * interval. */
+                return;
         w->request.n = (uint32_t)n;
         w->request.revision = w->judge.revision;
         send_request(w, verdict == REGISTER_SWAP_QUIET ? ETCD_SWAP_QUIET : ETCD_SWAP);
@@ -259,8 +263,9 @@ static void record_write(struct etcd_way *w, const char *error)
         w->write_test_due = instant_add(instant_now(), error[0] ? WRITE_TEST_RETRY : WRITE_TEST_INTERVAL);
 }
 
-/* Starts the write test only after a successful routine read, so that it never starts while this node needs
- * the arbiter's vote. */
+/* If a write test is due, sends a transaction that tests whether etcd accepts writes. The test is sent only
+ * after a successful routine read (ETCD_LOOK), so that it never delays a request while this node needs the
+ * arbiter's vote. */
 static void test_write_if_due(struct etcd_way *w)
 {
         if (w->request.op == ETCD_LOOK && w->fault == ARBITER_FAULT_NONE &&
@@ -374,8 +379,8 @@ void core_arbiter_etcd_close(struct core *core)
         forget(w);
 }
 
-/* haven-etcd writes nothing for this request, but reports a failure if etcd is full and therefore could not
- * store a vote. */
+/* The test is a single read (ETCD_LOOK), and writes nothing. haven-etcd nevertheless reports a failure if
+ * etcd is out of space, because etcd could then not store a vote. */
 bool core_arbiter_etcd_votes(struct core *core, char why[static ETCD_TEXT])
 {
         const struct timeval patience = {.tv_sec = TRY_S};

@@ -9,7 +9,8 @@
 #include <string.h>
 
 #define PROBE_INTERVAL span_s(20)
-/* Minimum timeout. It is long enough to distinguish a slow target from an unreachable one. */
+/* Minimum time that a probe waits for a reply. It is much longer than the arbiter's usual timeout, so that a
+ * slow target can be distinguished from an unreachable one. */
 #define PROBE_TIMEOUT span_s(2)
 
 _Static_assert(TARGETS_MAX < PING_ASKS_MAX, "the probes leave room for an arbitration");
@@ -22,13 +23,15 @@ static const struct problem_type ping_target_unreachable = {
                 "check the target's address, the route to it and the firewalls, or remove it from 'arbiter ping'",
 };
 
-/* These entries are static because the pinger keeps pointers to them, and the pinger exists until the process
- * exits. */
+/* The state of each ping target. The array is static because the pinger keeps pointers into it, and the
+ * pinger exists until the process exits. */
 static struct target {
         struct ip ip;
         span limit; /* longest acceptable round-trip time */
         struct readiness check;
-        const char *remedy; /* remedy for the last failure; NULL: that of the problem type */
+        /* Advice for the operator about the last failure. If NULL, the default advice in
+         * ping_target_unreachable is shown. */
+        const char *remedy;
 } targets[TARGETS_MAX];
 
 static void on_reply(void *user, const struct ping_answer *a)

@@ -2,9 +2,12 @@
  * sent to every address of the witness. The first reply is used.
  *
  * Requests are numbered. A reply is accepted only for a request that this haven-core process sent and still
- * remembers, and it is dated from the time at which that request was sent. Every request also names the
- * witness's incarnation (`life`). If that value is outdated, the witness asks for the request to be
- * repeated. */
+ * remembers. The state machine is given the time at which that request was sent, and not the time at which
+ * the reply arrived.
+ *
+ * Every request also contains `life`, a number that identifies the current run of the witness process (its
+ * incarnation). If the witness has restarted and the number is outdated, the witness asks for the request to
+ * be repeated. */
 #include "core/arbiter_diagnosis.h"
 
 #include "base/duration.h"
@@ -18,8 +21,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Number of recent requests that are remembered. At the usual rate, far fewer are sent within one failure
- * timeout. */
+/* Number of recent requests that are remembered, so that replies can be matched with them. This is far more
+ * than are normally sent within one failure timeout. */
 #define ASKED_MAX 16
 
 struct asked {
@@ -164,8 +167,10 @@ static void take(struct witness_way *w, const struct witness_answer *a, const st
         w->unanswered_since = INSTANT_LONG_AGO;
         if (a->again && !w->repeated && a->seq == w->seq) {
                 w->repeated = true;
-                /* `without` was valid when the request was first sent. A repeated request must not readmit
-                 * the witness on that basis (rule 6). */
+                /* The flag `without` says that this node leads without the witness's vote, and therefore
+                 * allows a witness that has lost its state to vote again (rule 6). That was true when the
+                 * request was first sent, but might not be true any more, so the repeated request must not
+                 * claim it. */
                 w->question.without = false;
                 ask(w);
                 return;
@@ -191,12 +196,15 @@ static void on_packet(uv_udp_t *udp, ssize_t n, const uv_buf_t *buffer, const st
         size_t length;
 
         if (n <= 0 || !from || flags & UV_UDP_PARTIAL)
-                /* No more data, or an ICMP error. The state machine repeats the request in any case. */
+                /* There is no more data to read, or an ICMP error has arrived. Nothing needs to be done,
+                 * because the state machine repeats an unanswered request. */
                 return;
         enum packet_refusal why =
                 seal_open(&w->seal, (const uint8_t *)buffer->base, (size_t)n, w->body, &length);
         if (why == PACKET_ACCEPTED && length == 0)
-                return; /* The witness has only this node's other key, which the next request uses. */
+                /* An empty reply means that the witness has only the other one of this node's two keys. The
+                 * next request is encrypted with that key. */
+                return;
         if (why == PACKET_ACCEPTED)
                 why = answer_decode(w->body, length, &a);
         if (why == PACKET_ACCEPTED && a.to != text_id(w->core->config->node[w->core->self].name))
@@ -212,7 +220,9 @@ static void on_packet(uv_udp_t *udp, ssize_t n, const uv_buf_t *buffer, const st
                 return; /* The reply is a duplicate from another address, or has arrived too late. */
         w->storage_error = a.storage_error;
         w->storage_reported = instant_now();
-        if (a.seq != 0) /* A packet with number 0 only reports that the witness could not store its state. */
+        /* A packet with sequence number 0 is not a reply to a request. It only reports that the witness could
+         * not store its state. */
+        if (a.seq != 0)
                 take(w, &a, from);
 }
 

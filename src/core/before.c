@@ -1,12 +1,15 @@
-/* Keeps a copy of the configuration that is in effect in the run directory, and falls back to that copy if a
- * restarted haven-core cannot use the configuration file.
+/* Saves a copy of the current configuration in the run directory, and falls back to that copy if a restarted
+ * haven-core cannot use the configuration file.
  *
- * A restarted haven-core reads the configuration file again. In the meantime, a group that runs on this node
- * may have been removed from the file, or its `everywhere` setting may have changed. `haven reload` and
- * `haven restart` refuse such a file. After a crash, the next haven-core uses the saved copy instead, so that
- * it can adopt the group and stop it. The same applies to resources that were changed during maintenance,
- * when nothing may be stopped, and to the first haven-core after a crash of havend, which must stop the data
- * groups that the previous havend left running. */
+ * A restarted haven-core reads the configuration file again, and the file may have been edited in the
+ * meantime. `haven reload` and `haven restart` can refuse an unsuitable file, but a restart after a crash
+ * cannot. The saved copy is used in these cases:
+ *
+ * - A group that runs on this node was removed from the file, or its `everywhere` setting was changed.
+ *   haven-core needs the old definition to adopt the group and to stop it.
+ * - A group's resources were changed in the file during maintenance, when nothing may be stopped.
+ * - havend itself has crashed, and the file lacks a group with `exclusive = data` that the previous
+ *   havend may have left running. The first haven-core must stop that group. */
 #include "core/core.h"
 
 #include "base/file.h"
@@ -28,9 +31,9 @@ static void on_mistake(void *user, const char *file, int line, const char *text)
         log_error("%s:%d: %s", file, line, text);
 }
 
-/* Returns whether the configuration has the running group `g`, with a matching `everywhere` setting. A
- * running group whose shared memory entry is LEDGER_FREE needs no lease, so it must be one that runs
- * everywhere. */
+/* Returns whether the configuration `c` defines the running group `g`, with the `everywhere` setting under
+ * which the group was started. That setting is inferred from the shared memory: only a group that runs
+ * everywhere needs no lease, and is therefore in the state LEDGER_FREE while it runs. */
 static bool names(const struct config *c, struct ledger_group *g)
 {
         for (size_t i = 0; i < c->group_count; i++)

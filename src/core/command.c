@@ -95,8 +95,9 @@ int core_find_resource(const struct core *core, int group, const char *name, cha
         return -ENOENT;
 }
 
-/* The other resource types cannot be handled separately: a replica runs on several nodes, and haven itself
- * keeps addresses, directors and mirrors working. */
+/* Only the types that are listed here can be restarted or put into maintenance individually. A replicated
+ * resource cannot, because it runs on several nodes. Addresses, directors and mirrors cannot, because haven
+ * itself keeps them working. */
 bool core_resource_is_separable(const struct config_resource *r)
 {
         return !r->promotable &&
@@ -173,7 +174,8 @@ static void give_order(struct core *core, const struct request *c, struct api_re
                 api_reply_send(reply, -ENOENT, text);
                 return;
         }
-        /* Without a lease, this node's copy of the replicated state may be outdated. */
+        /* Tell the client if the command changes nothing. This can be determined only while this node has a
+         * lease, because its copy of the replicated state may otherwise be outdated. */
         if (cluster_has_lease(core->brain, instant_now()) &&
             order_is_in_effect(cluster_document(core->brain), &o)) {
                 if (start_is_futile(core, c, text, sizeof(text))) {
@@ -193,8 +195,9 @@ static void give_order(struct core *core, const struct request *c, struct api_re
         api_reply_send(reply, -EBUSY, order_error_text(ORDER_BUSY));
 }
 
-/* Records which user gave an irreversible command. The request is recorded whether or not the command
- * succeeds. */
+/* Records in the event log which user gave an irreversible command, such as `haven fence`. `action` is the
+ * text that follows the user's name. Each such command is recorded before it is carried out, and thus whether
+ * or not it succeeds. `haven confirm-off` gets a second entry when it has succeeded. */
 static void tell_who(struct core *core, const struct request *c, const char *action)
 {
         char text[160];

@@ -1,10 +1,11 @@
 /* Implements `haven reload --confirm`: the previous configuration is restored automatically unless an
  * operator confirms the new one in time.
  *
- * The previous configuration is saved in the run directory. Its first line (HEAD) holds the deadline and the
- * digest of the unconfirmed configuration. A restarted haven-core thus keeps waiting for the same deadline,
- * and does not load a configuration that has already been reverted. The saved file applies only while the
- * configuration file still has that digest. */
+ * The previous configuration is saved in a file in the run directory. The first line of that file (format
+ * HEAD) holds the deadline for the confirmation, and a digest of the new, unconfirmed configuration. With
+ * this file, a restarted haven-core keeps waiting for the same deadline, and does not load the new
+ * configuration again if it has already been reverted. The saved file is ignored as soon as the configuration
+ * file has a different digest, which means that it was edited again. */
 #include "core/core.h"
 
 #include "base/file.h"
@@ -19,7 +20,8 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Minimum delay before a new haven-core reverts, so that it can first adopt the running resources. */
+/* Minimum time that a restarted haven-core waits before it reverts a reload, so that it can first adopt the
+ * running resources. */
 #define SETTLED span_s(1)
 #define HEAD    "# until %" PRId64 " instead of %" PRIx64 "\n"
 
@@ -62,7 +64,8 @@ static void go_back(uv_timer_t *timer)
         char why[NOTE_TEXT];
 
         if (engine_refuses_reload(core->engine, before, why, sizeof(why))) {
-                /* Retry, for example until maintenance has ended. */
+                /* The previous configuration cannot be applied at the moment, for example because of
+                 * maintenance. Try again in a second. */
                 uv_timer_start(&core->confirm, go_back, 1000, 0);
                 return;
         }
@@ -131,9 +134,9 @@ static void on_mistake(void *user, const char *file, int line, const char *text)
         log_warning("%s:%d: %s", file, line, text);
 }
 
-/* Reads the deadline of the saved configuration, which may be in the past, and stores the file's name in
- * `path`. Returns false if there is no such file, or if the configuration file has changed since it was
- * written. */
+/* Reads the first line of the file that holds the previous configuration. Stores the deadline for `haven
+ * confirm`, which may be in the past, in *ret_at, and the file's name in `path`. Returns false if there is no
+ * such file, or if the configuration file has been edited since the unconfirmed reload. */
 static bool read_head(const struct core *core, char path[static PATH_SIZE], instant *ret_at)
 {
         FILE *file = path_join(core->options.run_dir, PATH_UNCONFIRMED, path) == 0 ? fopen(path, "re") : NULL;
@@ -153,8 +156,9 @@ bool core_confirm_is_over(const struct core *core, char path[static PATH_SIZE])
         return read_head(core, path, &at) && instant_reached(instant_now(), at);
 }
 
-/* Loads the configuration that must be restored, with the node indices that this process uses. Returns NULL
- * if there is none, or if it differs so much from the current configuration that a reload could not restore
+/* Loads the previous configuration that an earlier haven-core saved for an unconfirmed reload, and gives its
+ * nodes the indices that this process uses. Stores the deadline in *ret_at. Returns NULL if nothing was
+ * saved, or if the saved configuration differs so much from the current one that a reload could not restore
  * it. */
 static struct config *find_before(const struct core *core, instant *ret_at)
 {
@@ -183,7 +187,8 @@ void core_confirm_go_on(struct core *core)
                 tell_taken_back(core);
                 return;
         }
-        /* After a full restart of havend, the configuration file applies as it is. */
+        /* Only a restarted haven-core resumes the wait. If havend as a whole was restarted, the configuration
+         * file counts as confirmed. */
         if (core->inherited.ledger->core > 1)
                 before = find_before(core, &at);
         core->before = before;

@@ -93,8 +93,9 @@ void core_copy_said(struct core *core, int group)
                                                  .text = v->is.text});
         core_health_room(core, group, v->is.full);
         core_reading_look(core);
-        /* A server that is about to be promoted also reports, because it may first need to learn which
-         * replicas it does not have to wait for. */
+        /* Report the state of the replicas whenever the server has an epoch. This includes a server that is
+         * not the primary yet but is about to be promoted, because it may first have to learn from the state
+         * machine which replicas it need not wait for. */
         if (epoch_none(v->is.epoch) || v->is.answers_unknown)
                 return;
         core_event(core, &(struct cluster_event){.kind = CLUSTER_EV_COPIES,
@@ -121,7 +122,9 @@ void core_copies_recall(struct core *core)
                         continue;
                 text_format(path, sizeof(path), "%s/%s.%s/memory", core->data_dir, g->name, r->name);
                 if (access(path, F_OK) == 0)
-                        continue; /* This node already knows the database by this name. */
+                        /* This node already has a record of the database under its configured name, so the
+                         * database was not renamed. */
+                        continue;
                 text_copy(s.group, sizeof(s.group), g->name);
                 text_copy(s.data, sizeof(s.data), r->data);
                 data_memory_find(&s, core->data_dir, name);
@@ -153,8 +156,9 @@ char *core_copies_names(const struct core *core)
         return text;
 }
 
-/* The resource name is stored in the marker next to the data and in each node's record of the database. Under
- * a new name, every node would treat its copy as foreign data. */
+/* A database cannot be renamed, because its resource name identifies the data. The name is stored in a marker
+ * file next to the data, and in each node's record of the database. Under a new name, every node would treat
+ * its copy as data that does not belong to the cluster. */
 bool core_copies_keep_names(const char *names, const struct config *fresh, FILE *to)
 {
         char *text = strdup(names), *rest = text, *data;
@@ -205,15 +209,16 @@ static const char *role_on(const struct core *core, int group, int node)
         }
 }
 
-/* Fills in the replica's lag. The primary's node knows it from the replica's confirmations. Other nodes
- * compute it from the positions that the nodes last reported; `most` is the position of the primary. */
+/* Fills in how far the replica on `node` lags behind the primary; -1 means unknown. If this node is the
+ * primary, it knows the lag from the replica's confirmations. Otherwise the lag is the difference between the
+ * log positions that the nodes last reported. `most` is the log position of the primary. */
 static void view_distance(const struct core *core, int group, int node, uint64_t most, struct view_copy *c)
 {
         const struct copy_view *own = engine_copy(core->engine, group);
         bool told = own && own->is.role == DATA_ROLE_LEADER && own->is.told >> node & 1 &&
                     own->is.follower[node].stream != DATA_AWAY;
-        /* A MariaDB primary knows what a replica has received, but not how much of it remains to be
-         * applied. */
+        /* A MariaDB primary knows what a replica has received, but not how much of it the replica has
+         * applied. While such a replica is still applying changes, use the reported log positions instead. */
         bool unapplied = told && own->is.follower[node].behind_seconds > 0 &&
                          config_copy(&core->config->group[group])->kind == RESOURCE_MARIADB;
 

@@ -52,8 +52,9 @@ static int read_config(struct core *core)
         return 0;
 }
 
-/* Gives the nodes the indices that they have in the saved replicated state, regardless of the order of their
- * names. Returns 0 or a negative errno. */
+/* Renumbers the nodes of the configuration so that each has the index that it has in the saved replicated
+ * state. Without this, the indices would follow the order of the node names. Returns 0 or a negative
+ * errno. */
 static int arrange(struct core *core)
 {
         uint32_t ids[DOCUMENT_NODES_MAX];
@@ -77,7 +78,8 @@ static int arrange(struct core *core)
 }
 
 /* Locks memory and acquires real-time priority, so that heartbeats wait neither for the disk nor for other
- * programs. The supervisor has already logged the restrictions that apply to both processes. */
+ * programs. A failure is logged only if it is specific to this process, because the supervisor has already
+ * logged the restrictions that affect both processes. */
 static void acquire_protections(struct core *core)
 {
         struct protections *p = &core->protections;
@@ -233,8 +235,9 @@ static bool is_silent(void *user, int node)
         return cluster_node(core->brain, (uint8_t)node, instant_now(), text, sizeof(text)) == NODE_OFFLINE;
 }
 
-/* Returns whether the node's heartbeats are overdue. This becomes true before the failure timeout expires, so
- * that there is still time to report it before other nodes act. */
+/* Returns whether the node's heartbeats are overdue. The threshold is shorter than the failure timeout, so
+ * that the caller can still react to the silence before the node is declared offline and the other nodes
+ * act. */
 static bool is_late(void *user, int node)
 {
         const struct core *core = user;
@@ -245,9 +248,12 @@ static bool is_late(void *user, int node)
         return span_between(cluster_sight(core->brain, (uint8_t)node).heard, instant_now()).us > late.us;
 }
 
-/* Returns another node that might still run the group, or -1. This is either a former owner that has not been
- * proven to have stopped the group (a debt), or the owner from before a split brain that has healed. The
- * latter gets the group back under its old epoch, which is lower than `epoch`. */
+/* Returns another node that might still run the group, or -1. `epoch` is the assignment under which this node
+ * runs the group. There are two cases:
+ *
+ * - A former owner has not been proven to have stopped the group. The replicated state calls this a debt.
+ * - A split brain has healed, and the group was given back to the node that owned it before. That node
+ *   has its old epoch, which is lower than `epoch`. */
 static int earlier_holder(void *user, const char *group, struct engine_epoch epoch)
 {
         const struct core *core = user;
@@ -289,7 +295,7 @@ static int open_rooms(struct core *core)
         char path[PATH_SIZE];
         int error = path_join(core->options.state_dir, PATH_EVENTS, path);
 
-        /* If the program is missing, the start of a `process` resource reports that. */
+        /* Errors are ignored here. A missing program is reported when a resource that needs it is started. */
         path_program("haven-guard", core->guard_program);
         path_program("haven-data", core->data_program);
         if (path_program("haven-checker", core->checker_program) < 0)
@@ -344,8 +350,9 @@ static void watch(struct core *core)
         uv_poll_start(&core->life, UV_DISCONNECT | UV_READABLE, on_life);
 }
 
-/* Returns false only if the state file requires a newer release. A missing or damaged file is acceptable,
- * because the node then starts without a vote. */
+/* Returns whether this release can start with the node's state file. The result is false only if the file
+ * requires a newer release. A missing or damaged file is acceptable, because the node then starts without a
+ * vote. */
 static bool state_understood(const struct core *core)
 {
         char text[STATE_TEXT];

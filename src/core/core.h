@@ -49,14 +49,14 @@ struct core_event {
         char text[NOTE_TEXT];
 };
 
-/* A client that is waiting for the result of a command. */
+/* A client of the control socket that is waiting for the result of a command. */
 struct core_order {
         uint32_t id; /* 0: unused entry */
         struct api_reply *reply;
         struct request command;
 };
 
-/* The last time that a node's heartbeats were rejected because of their key or cluster name. */
+/* Why and when a node's heartbeats were last rejected because of a wrong key or cluster name. */
 struct core_mismatch {
         enum packet_refusal why;
         instant at;
@@ -87,10 +87,12 @@ struct core {
         struct problems *problems;
         struct drill *drill;          /* the running `haven drill`, or NULL */
         struct cluster_promise found; /* the groups that the previous haven-core left running */
-        bool looked;                  /* `found` has been filled in */
-        bool unwell;                  /* a node health check without a penalty is down */
-        uint16_t penalty;             /* sum of the penalties of the failing node checks */
-        struct notifier *notifier;    /* NULL until a group has a `notify` program */
+        bool looked;                  /* true once `found` has been filled in */
+        /* A health check of this node that has no `penalty` setting is down, so the node is eligible for no
+         * group. */
+        bool unwell;
+        uint16_t penalty;          /* sum of the penalties of the failing node checks */
+        struct notifier *notifier; /* NULL until a group has a `notify` program */
         /* Sets of group IDs, one for each reason why this node is unsuitable for a group (health.c). */
         struct groups {
                 size_t count;
@@ -107,14 +109,17 @@ struct core {
         uv_timer_t fence_timer; /* delivers `fence_answer` to the state machine */
         struct arbiter_answer fence_answer;
         instant fence_asked;
-        int32_t watchdog_state; /* as last reported to the state machine */
+        /* the watchdog's state (as in the shared memory) that was last reported to the state machine */
+        int32_t watchdog_state;
         struct group_started {
                 /* Time of the last start or restart, possibly by an earlier haven-core; 0 if unknown. */
                 instant at;
                 bool adopted;   /* the group was started by an earlier haven-core */
-                uint8_t served; /* bit i: check i has passed since the start */
-                uint8_t down;   /* bit i: an alert has reported check i as down, and not yet as up */
-                bool missed;    /* an alert has reported the group as down, and not yet as up */
+                uint8_t served; /* bit i: the group's check i has passed since the group was started */
+                /* bit i: an alert has reported check i as down, and none has reported its recovery yet */
+                uint8_t down;
+                /* an alert has reported the group as down, and none has reported its recovery yet */
+                bool missed;
                 /* The client that waits for `haven restart GROUP RESOURCE`, or NULL. */
                 struct api_reply *restart;
         } started[GROUPS_MAX];
@@ -125,7 +130,9 @@ struct core {
         struct names *names;
         struct takeovers *takeovers;
         struct web_way *web; /* NULL until a `web` section is configured */
-        uint32_t shown;      /* digest of the status that clients were last notified of */
+        /* Digest of the status at the last notification of clients. A different digest means that the status
+         * has changed. */
+        uint32_t shown;
 
         uv_timer_t timer;
         uv_timer_t stop_timer; /* runs during a shutdown */
@@ -153,8 +160,8 @@ struct core {
         instant pill_due;      /* earliest time to restart haven-pill */
         char pill_device[256]; /* the device that haven-pill reads */
         struct disk_keys pill_keys;
-        /* This node has a valid state, but has not joined a cluster yet. Its index therefore comes from the
-         * configuration file. */
+        /* This node is founding a new cluster: it has a valid state file, but has not joined a cluster yet.
+         * Its node index therefore comes from the configuration file. */
         bool founds;
         struct witness_way *witness; /* NULL unless the arbiter is `witness` */
         struct etcd_way *etcd;       /* NULL unless the arbiter is `etcd` */
@@ -169,7 +176,9 @@ struct core {
         struct reload *reload; /* NULL until the first reload */
         struct config *before; /* configuration that `haven reload --confirm` reverts to, or NULL */
         instant before_at;     /* deadline for `haven confirm` */
-        bool taken_back;       /* this process started with the reverted configuration */
+        /* This process started with the previous configuration, because a reload was not confirmed in
+         * time. */
+        bool taken_back;
         uv_timer_t confirm;
         uv_timer_t door;          /* periodic check that the files in the run directory exist */
         int door_error;           /* last result of recreating `api`: 0 or a negative errno */
@@ -177,33 +186,42 @@ struct core {
         struct page_writer *page; /* the status file; NULL if it could not be created */
         int page_error;           /* last logged error of the status file, or 0 */
         struct runs *runs;
-        struct held *held; /* event loop latency (held.c); NULL if it cannot be measured */
+        /* Measures how long the event loop is delayed (held.c). NULL if that cannot be measured. */
+        struct held *held;
         struct locks *locks;
-        struct api_reply *detach_reply; /* to a `haven detach` that is in progress, or NULL */
+        struct api_reply *detach_reply; /* the pending reply to `haven detach`, or NULL */
         bool exiting;
-        bool ends;         /* core_again() has scheduled the exit of this process */
-        bool file_refused; /* the configuration file was rejected; not yet reported (before.c) */
-        bool succeeded;    /* with `exiting`: a new haven-core will adopt the running resources */
+        bool ends; /* core_again() has scheduled the exit of this process */
+        /* This process started with the saved configuration instead of the configuration file, and has not
+         * logged that yet (before.c). */
+        bool file_refused;
+        /* Valid while `exiting` is set. If true, a new haven-core will follow and adopt the running
+         * resources. */
+        bool succeeded;
 };
 
 /* turn.c */
 /* Passes the event to the state machine and carries out the resulting actions. This function reads the clock
- * and sets the event's time. If a turn is already in progress, the event is queued with a copy of its `text`;
- * messages and arbiter replies must not be queued. */
+ * and sets the event's time.
+ *
+ * If it is called while another event is being handled, the event is queued together with a copy of its
+ * `text`. Events with a message or an arbiter reply must not be passed in that situation, because the data
+ * that they point to is not copied. */
 void core_event(struct core *core, const struct cluster_event *event);
 /* Initializes the state machine from the state file and from what the previous haven-core left in shared
  * memory. Called once, before the event loop starts. */
 void core_begin(struct core *core);
 
 /* group.c */
-/* Marks a group and its addresses as being released in shared memory, if the action stops the group. Must be
- * called for all actions of a step before the first one is carried out. When the lease expires, the
- * supervisor waits only 20 ms for this mark before it releases everything by force, and removing many
- * addresses takes longer than that. */
+/* If the action stops a group, marks the group and its addresses in shared memory as being released. When the
+ * state machine returns several actions, this function must be called for all of them before the first one is
+ * carried out. The reason is that the supervisor waits only 20 ms after the lease expires for this mark, and
+ * then releases everything by force. Removing the many addresses of one group can take longer than that. */
 void core_act_begins(struct core *core, const struct cluster_action *action);
 /* Carries out one action of the state machine. */
 void core_act(struct core *core, const struct cluster_action *action);
-/* Handles a report from the engine. `user` is the struct core. */
+/* Handles a report from the engine, for example that a group has started, stopped or failed. `user` is the
+ * struct core. */
 void core_report(void *user, const struct engine_report *report);
 /* Creates the health checker, if any check is configured and the checker does not exist yet. */
 int core_checks_open(struct core *core);
@@ -217,14 +235,16 @@ void core_addresses_reload(struct core *core);
 void core_checks_reload(struct core *core, const struct config *old);
 /* Removes virtual IPs that an earlier run of havend left in the kernel. */
 void core_clear_leftovers(struct core *core);
-/* Restarts the group's checks that are down, so that a failure which was ignored is reported again. */
+/* Restarts the group's health checks that are currently down. A check reports only changes, so this makes it
+ * report its failure again. Used when that failure was ignored the first time, for example during
+ * maintenance. */
 void core_checks_repeat_failed(struct core *core, int group);
 
 /* mirror.c */
 /* Tells the engine which node each mirror must replicate from. */
 void core_mirrors_turn(struct core *core);
-/* Reports to the state machine when a group begins or ends a restart on this node, if other groups must be
- * restarted with it. Defined in group.c. */
+/* Tells the state machine when a group begins or ends a restart on this node. This is done only for groups
+ * whose restart also restarts other groups. Defined in group.c. */
 void core_restarts_turn(struct core *core);
 
 /* copies.c */
@@ -236,13 +256,16 @@ void core_copies_turn(struct core *core);
 /* Forwards the latest report of the group's database to the state machine. */
 void core_copy_said(struct core *core, int group);
 void core_copies_view(const struct core *core, int group, struct view_group *ret_group);
-/* Returns a digest of the replicas' roles and of the synchronous set, to detect changes in the status. */
+/* Returns a hash of the roles of the group's database servers, and of which replicas are synchronous. The
+ * caller compares it with an earlier result to detect that the status has changed. */
 uint32_t core_copies_digest(const struct core *core, int group);
-/* Undoes the renaming of a database in the loaded configuration, with a warning, if this node has recorded
- * the data under the old name. */
+/* Detects databases that were renamed in the configuration file although this node has their data under the
+ * old name. Logs a warning for each one, and puts the old name back into the loaded configuration. Called at
+ * startup. */
 void core_copies_recall(struct core *core);
-/* Returns a line "GROUP KIND NAME DATA" for each local database whose data has haven's marker. The caller
- * frees the result. */
+/* Lists the local databases whose data haven has marked as belonging to this cluster, for
+ * core_copies_keep_names(). Each line has the form "GROUP KIND NAME DATA", where DATA is the resource's
+ * `data` setting. The caller frees the result. */
 char *core_copies_names(const struct core *core);
 /* Returns whether `fresh` keeps the name of every database in `names`, which comes from core_copies_names().
  * Prints a message to `to` for each renamed database. */
@@ -252,9 +275,12 @@ bool core_copies_keep_names(const char *names, const struct config *fresh, FILE 
 /* Starts the health checks of this node. After a reload, `old` is the previous configuration, and checks that
  * were removed are stopped. At startup, `old` is NULL. */
 void core_health_open(struct core *core, const struct config *old);
-/* Handles a check result. Returns false if `id` is not one of this node's own health checks. */
+/* Handles the result of a health check of this node. Returns false, and does nothing, if `id` is another type
+ * of check, such as that of a group. */
 bool core_health_result(struct core *core, uint32_t id, const struct check_result *result);
-/* Returns whether this node is fully eligible for the group, according to all local conditions. */
+/* Returns whether nothing on this node speaks against running the group here. The result is false, for
+ * example, if a health check of the node is down, the database has no disk space, or another node has newer
+ * data. */
 bool core_health_serves(const struct core *core, int group);
 /* Describes the first of this node's health checks that is down, or stores "" if none is. */
 void core_health_text(struct core *core, char *text, size_t size);
@@ -266,25 +292,27 @@ void core_health_fit(struct core *core, int group, bool fit, const char *text);
 void core_health_lesser(struct core *core, int group, bool lesser, const char *text);
 /* Records whether the group's database has run out of disk space on this node. */
 void core_health_room(struct core *core, int group, bool full);
-/* How suitable this node is for a group that reads another group's database (setting `reads`). READS_WELL:
- * the local replica is readable. READS_OWNER: this node is the primary, so other nodes are preferred.
- * READS_NOT: the local replica is unreadable or lags too much. */
+/* How suitable this node is for a group that reads another group's database (setting `reads`):
+ *
+ *   READS_WELL    The local replica is readable.
+ *   READS_OWNER   This node is the primary, so nodes with a replica are preferred.
+ *   READS_NOT     The local replica is unreadable or lags too much. */
 enum health_reading { READS_WELL, READS_OWNER, READS_NOT };
 enum health_reading core_health_reading(const struct core *core, int group);
 /* Sets the value that core_health_reading() returns, and informs the state machine if it has changed. */
 void core_health_read(struct core *core, int group, enum health_reading is, const char *text);
 
-/* Evaluates enum health_reading for all groups. Called after a report from a database and after a reload.
- * Defined in reading.c. */
+/* Determines for each group with a `reads` setting how suitable this node is (enum health_reading), and
+ * records the result. Called after a report from a database and after a reload. Defined in reading.c. */
 void core_reading_look(struct core *core);
 
 /* notify.c */
 /* Runs the `notify` program of each group for which this node's role has changed since the last call of that
  * program. */
 void core_notify_turn(struct core *core);
-/* Makes the final `notify` calls before this node leaves the cluster. If the result is true, `left` is called
- * when the programs have exited, or after 5 s at the latest. If it is false, no program is running and `left`
- * is not called. */
+/* Runs the `notify` programs for the last time before this node leaves the cluster. Returns true if a program
+ * is running. In that case `left` is called when all programs have exited, or after 5 s at the latest.
+ * Returns false if there is nothing to wait for; `left` is then not called. */
 bool core_notify_leave(struct core *core, void (*left)(struct core *core));
 
 /* watch.c */
@@ -296,8 +324,9 @@ int core_watch_reload(struct core *core);
 void core_watch_turn(struct core *core);
 /* Handles the result of a check whose ID has the bit WATCH_CHECKS. */
 void core_watch_result(struct core *core, uint32_t id, const struct check_result *result);
-/* Write and read the replicated alert state that is attached to a heartbeat. Called by core_post() and
- * core_post_heard(). */
+/* These two functions exchange the replicated alert state, which is attached to heartbeats. core_watch_post()
+ * writes at most `size` bytes for `node`, and returns their number. core_watch_heard() reads what `node` has
+ * sent. They are called by core_post() and core_post_heard(). */
 size_t core_watch_post(void *user, int node, uint8_t *bytes, size_t size);
 void core_watch_heard(void *user, int node, const uint8_t *bytes, size_t n);
 /* Queues a notification about a node or a group for every alert that subscribes to it. `on` is one bit of
@@ -326,7 +355,8 @@ void core_post_heard(void *user, int node, const uint8_t *bytes, size_t n);
 /* watch_drill.c */
 /* Carries out one step of `haven drill`, and answers `reply`. */
 void core_drill(struct core *core, const struct request *c, struct api_reply *reply);
-/* Returns whether a drill makes this node ineligible for the group with this ID. */
+/* Returns whether a running failover drill (`haven drill`) makes this node ineligible for the group with this
+ * ID. */
 bool core_drills(const struct core *core, uint32_t group);
 /* Reports this node's current eligibility for the group to the state machine, with `text` as the reason.
  * Defined in health.c. */
@@ -357,7 +387,8 @@ void core_maintenance_view(const struct core *core, struct view *ret_view);
 /* arbiter_fence.c */
 int core_arbiter_fence_open(struct core *core);
 void core_arbiter_fence_ask(struct core *core, const struct arbiter_question *q);
-/* Reports the result of fencing a node to the fence arbiter. `asked` is as in fencer_end_fn. */
+/* Reports the result of fencing a node to the fence arbiter. `off` is true if the node is certainly fenced.
+ * `asked` is when the call of the fence agent that confirmed this was started. */
 void core_arbiter_fenced(struct core *core, int node, bool off, instant asked);
 /* Tells the fence arbiter that an operator has declared the node to be off. */
 void core_arbiter_confirmed(struct core *core, int node);
@@ -379,7 +410,9 @@ void core_stop_failed(struct core *core, int group);
 /* arbiter.c */
 /* Sends todo.question to the configured arbiter. The reply arrives as CLUSTER_EV_ARBITER. */
 void core_ask_arbiter(struct core *core);
-/* Describes a response of a strong arbiter. The caller puts the arbiter's name before the returned string. */
+/* Returns the part of a status line that says whether a witness or etcd votes for this node, such as " and
+ * votes for this node". The caller puts the arbiter's name before the returned string. `lost` means that the
+ * arbiter has lost its state, and `older` that its state is out of date. */
 const char *core_arbiter_result(enum arbiter_ask ask, bool yes, bool lost, bool older);
 /* Stores a description of the arbiter's latest response for the status. */
 void core_arbiter_said(struct core *core, const char *format, ...) __attribute__((format(printf, 2, 3)));
@@ -434,7 +467,8 @@ void core_pill_turn(struct core *core);
 /* Records that the node's packets are rejected, and logs an event if the cause is a wrong key or cluster
  * name. */
 void core_mismatch_record(struct core *core, int node, enum packet_refusal why);
-/* Replaces the reason of an offline node if its heartbeats arrive with the wrong key or cluster name. */
+/* If the heartbeats of an offline node do arrive, but with the wrong key or cluster name, overwrites `reason`
+ * with that explanation of why the node is offline. */
 void core_mismatch_explain(const struct core *core, int node, instant now, struct state_reason *reason);
 
 /* history.c */
@@ -455,8 +489,8 @@ void core_saved(void *user, int error);
 /* Reads the state file into `ret_start`. If the file is missing, damaged or belongs to another node, logs the
  * reason and returns the state of a node without a vote. */
 void core_load(struct core *core, struct cluster_start *ret_start);
-/* Returns whether this release supports the feature level of the state (docs/rules.md, rule 27). If not,
- * prints the reason to standard error. */
+/* Returns whether this release can use the saved state. The result is false if the cluster has enabled
+ * features of a newer release (docs/rules.md, rule 27); the reason is then printed to standard error. */
 bool core_understands(const struct state *state);
 
 /* settings.c */
@@ -466,8 +500,9 @@ void core_settings_make(const struct config *config, int self, struct cluster_se
 /* Handles `haven restart`, which replaces havend without stopping any resource. Starts a trial run of the
  * installed executable, and asks the supervisor to execute it if the trial succeeds. Answers `reply`. */
 void core_restart(struct core *core, struct api_reply *reply);
-/* Performs the trial run in the newly installed haven-core: tests whether it could continue with this
- * configuration and state. Returns an exit status. */
+/* Performs the trial run for `haven restart`. It runs in the newly installed haven-core, and tests whether
+ * that program could take over with the present configuration and saved state. Returns the exit status for
+ * the process. */
 int core_rehearse(struct core *core);
 
 /* before.c */
@@ -478,7 +513,8 @@ void core_before_choose(struct core *core);
 void core_before_tell(struct core *core);
 /* Saves the configuration that is in effect, for the next haven-core. */
 void core_before_keep(struct core *core);
-/* All groups have stopped, so the next havend may start with any configuration. */
+/* Deletes the saved configuration. Called when all groups have stopped, so that the next havend may start
+ * with any configuration. */
 void core_before_forget(const struct core *core);
 
 /* view.c */
@@ -519,17 +555,19 @@ void core_reload(struct core *core, span confirm, struct api_reply *reply);
 /* Fails all pending reloads at shutdown. Does not wait for a read that is in progress. */
 void core_reload_close(struct core *core);
 /* Makes `fresh` the configuration in effect. On success, takes ownership of `fresh` and returns the previous
- * configuration. Otherwise changes nothing, prints the reason to `to` unless that is NULL, and returns NULL.
- * `confirm` points to the argument for core_confirm_note(), or is NULL if this call reverts an unconfirmed
- * reload. */
+ * configuration. On failure, changes nothing and returns NULL; the reason is printed to `to` if that is not
+ * NULL.
+ *
+ * For a reload, `confirm` points to the time within which the operator must confirm it, which is zero if no
+ * confirmation is needed. `confirm` is NULL if this call itself reverts an unconfirmed reload. */
 struct config *core_put_in_place(struct core *core, struct config *fresh, const span *confirm, FILE *to);
 /* Renumbers the nodes of `fresh` to match the running state machine. Returns 0 or a negative errno. */
 int core_number_alike(const struct core *core, struct config *fresh);
 
 /* confirm.c */
 /* Records that `old` is being replaced. If `confirm` is not zero, `old` is restored after that time unless
- * core_confirm() is called first. If it is zero, the change is permanent. In both cases, a revert that is
- * already pending stays in effect.
+ * core_confirm() is called first. If it is zero, the change is permanent. But if a revert is already pending,
+ * `confirm` is ignored: that revert keeps its deadline, and undoes this change too.
  *
  * Must be called before any module uses the new configuration, because applying it may terminate this
  * process. */
@@ -539,8 +577,8 @@ void core_confirm_note(struct core *core, struct config *old, span confirm);
 const char *core_confirm_reloaded(struct core *core, struct config *old);
 /* Makes the unconfirmed reload permanent. Returns 0, or -ENOENT if no reload is waiting for confirmation. */
 int core_confirm(struct core *core);
-/* Returns whether the configuration file has been reverted, or is overdue to be reverted. If so, `path` names
- * the saved configuration that replaces it. */
+/* Returns whether the configuration file holds a reload that was not confirmed before its deadline. If so,
+ * `path` receives the name of the saved previous configuration, which must be used instead. */
 bool core_confirm_is_over(const struct core *core, char path[static PATH_SIZE]);
 /* Resumes the wait for `haven confirm` that the previous haven-core had begun. Called at startup. */
 void core_confirm_go_on(struct core *core);
@@ -588,14 +626,16 @@ bool core_web_is(const struct core *core, pid_t pid);
 
 /* page.c: the memory-mapped status file */
 void core_page_open(struct core *core);
-/* Unmaps the status file. With `nothing_held`, first marks its contents as expired. */
+/* Unmaps the status file. `nothing_held` means that no group remains on this node; the file is then first
+ * marked as expired, so that its readers stop relying on it. */
 void core_page_close(struct core *core, bool nothing_held);
 /* Recreates the status file if it has been deleted. */
 void core_page_look(struct core *core);
 /* Updates the status file. Called together with the update of the shared memory and before any action is
  * carried out, so that readers see a group as leaving before it is stopped. */
 void core_page_write(struct core *core);
-/* Publishes the time by which the event loop will run again. */
+/* Writes into the status file that the event loop will run again by `due`, plus a margin. Readers can thus
+ * detect that haven-core has hung or exited. */
 void core_page_awake(struct core *core, instant due);
 
 /* started.c */
@@ -605,15 +645,17 @@ void core_started_recall(struct core *core);
 void core_started(struct core *core, int group);
 /* Reorders core->started after a reload, which can change the indices of groups. */
 void core_started_renumber(struct core *core, const struct config *old);
-/* Returns whether a refused connection of this check must be ignored: the check has not passed since the
- * group started, and the start timeout has not expired yet. */
+/* Returns whether the service that the check tests may still be starting, so that a refused connection must
+ * not count as a failure. That is the case until the check first passes after the group's start, but at most
+ * until the start timeout expires. */
 bool core_started_listens_later(const struct core *core, int group, int check);
 
 /* runs.c */
 int core_runs_open(struct core *core);
 bool core_runs_any(const struct core *core, int group);
 void core_runs_close(struct core *core);
-/* Recreates the file RUNS_FILE if it has been deleted. */
+/* Recreates the file in the run directory through which `haven run` commands register (RUNS_FILE), if it has
+ * been deleted. */
 void core_runs_look(struct core *core);
 /* Stops the group as soon as its `haven run` commands have exited, or when the lease expires. */
 void core_runs_stop(struct core *core, int group);
@@ -625,15 +667,16 @@ void core_locks_close(struct core *core);
 void core_locks_look(struct core *core);
 /* Carries out an action of the state machine that concerns a lock. */
 void core_locks_act(struct core *core, const struct cluster_action *action);
-/* Notifies each waiting client when the holder of its lock has changed. */
+/* For each client that is waiting for a lock, sends a notification if the lock's holder has changed. */
 void core_locks_turn(struct core *core);
-/* Returns whether the lock has been revoked from its program. The lock may not be available to other programs
- * yet. */
+/* Returns whether the lock has been taken away from the local program that held it. This does not imply that
+ * another program can already acquire the lock. */
 bool core_lock_is_away(const struct core *core, uint32_t id);
 
 /* locks_room.c */
-/* Returns whether `fresh` is compatible with the locks that are in use. If not, prints the reason with its
- * file and line to `to`, unless that is NULL. */
+/* Returns whether the configuration `fresh` can be applied while the present cluster locks are in use. Groups
+ * and locks share one limit on their number. If the result is false and `to` is not NULL, prints the reason
+ * with its file and line to `to`. */
 bool core_locks_leave_room(const struct core *core, const struct config *fresh, FILE *to);
 
 /* notes.c: the callbacks with which the engine shares the state of promotable OCF agents between nodes. */

@@ -21,15 +21,17 @@
  * it failed. */
 #define EXPIRY  span_s(12)
 #define TIMEOUT span_s(25) /* The client is told after this time that the call has failed. */
-/* Age at which a report from haven-data is considered outdated. haven-data may wait a minute for the size of
- * the primary's data. */
+/* Age at which the last report from haven-data is too old, so that haven-data counts as not responding. The
+ * limit is long because haven-data can spend a minute waiting for the size of the primary's data. */
 #define STALE_AFTER span_s(90)
 #define ANSWER_MAX  1100
 #define TEXT_MAX    400
 
 struct call {
         char group[NAME_SIZE];
-        char node[NAME_SIZE]; /* A name, because a reload can change a node's index during the call. */
+        /* The target node. It is stored by name, because a reload can change a node's index during the
+         * call. */
+        char node[NAME_SIZE];
         struct data_call data;
 };
 
@@ -45,11 +47,14 @@ struct command {
 };
 
 static struct command *commands[CALLS_MAX];
-static struct call unanswered[NODES_MAX]; /* latest call from each other node; ID 0: none */
-static uint32_t passed_on[4 * CALLS_MAX]; /* IDs of the latest calls that haven-data has received */
+/* For each other node, its latest call that this node has not answered yet. The ID is 0 if there is none. */
+static struct call unanswered[NODES_MAX];
+/* IDs of the latest calls that were passed to haven-data, so that a repeated call is not run twice. */
+static uint32_t passed_on[4 * CALLS_MAX];
 
-/* Returns the expiry time of a new call in milliseconds. The time runs from the arrival of the call, because
- * haven-data might be unable to receive the call for a long time. */
+/* Returns the time, in milliseconds on the clock of instant_now(), after which haven-data must not begin a
+ * call that arrives now. The time is fixed here and not in haven-data, because haven-data might be too busy
+ * to receive the call for a long time. */
 static uint64_t expiry(void)
 {
         return (uint64_t)instant_add(instant_now(), EXPIRY).us / 1000;
@@ -234,8 +239,9 @@ bool core_database_write_call(int node, struct writer *w)
         for (size_t i = 0; i < CALLS_MAX; i++) {
                 const struct command *c = commands[next[node]++ % CALLS_MAX];
 
-                /* Stop sending shortly before the deadline. A call that first arrived then could run after
-                 * its failure has been reported. */
+                /* Stop repeating a call when less than EXPIRY remains until its deadline. If the other node
+                 * received the call only then, it could run the call after the client has been told that it
+                 * failed. */
                 if (!c || c->node != node || instant_reached(instant_add(instant_now(), EXPIRY), c->deadline))
                         continue;
                 put_u32(w, c->call.data.id);

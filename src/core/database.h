@@ -10,8 +10,8 @@ void core_database_command(struct core *core, const struct request *request, str
 /* Fails the commands that are waiting for an answer. */
 void core_database_close(void);
 
-/* These functions write and read the calls and answers that are attached to heartbeats. A write function
- * returns false if there is nothing to send. */
+/* These functions exchange database commands (calls) and their answers with `node`, as data that is attached
+ * to heartbeats. A write function returns false if there is nothing to send. */
 bool core_database_write_call(int node, struct writer *w);
 bool core_database_write_answer(struct core *core, int node, struct writer *w);
 void core_database_read_call(int node, struct reader *r);

@@ -1,5 +1,5 @@
-/* The cluster state machine decides whether the cluster allows a node to detach (cluster/detach.h). This file decides whether
- * the node's resources can do without havend. */
+/* Handles `haven detach` in haven-core. The cluster state machine decides whether the cluster allows a node
+ * to detach (cluster/detach.h). This file decides whether the node's resources can run without havend. */
 #include "core/detach.h"
 
 #include "base/log.h"
@@ -11,7 +11,7 @@
 #include <string.h>
 #include <unistd.h>
 
-/* What havend keeps doing for the resource on each node of its group, or NULL. */
+/* Returns why the resource needs havend on each node of its group, or NULL if it does not. */
 static const char *needs_havend(const struct config_resource *r)
 {
         if (r->kind == RESOURCE_ADDRESS || core_resource_is_separable(r))
@@ -134,7 +134,7 @@ void core_detach_exit(struct core *core)
         uv_stop(core->loop);
 }
 
-/* The fence devices may have changed since the node detached. */
+/* fence_only_isolates() was false when the node detached, but the fence devices may have changed since. */
 const char *core_detach_forbids_fencing(const struct core *core, int node)
 {
         if (!cluster_document(core->brain)->member[node].detached || !fence_only_isolates(core->config, node))

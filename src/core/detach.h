@@ -1,16 +1,20 @@
-/* detach.h - `haven detach` in the core. */
+/* The handling of `haven detach` in haven-core (rule 39). */
 #pragma once
 
 #include "core/core.h"
 
 #include <stdio.h>
 
+/* Handles `haven detach`. Refuses if the node's resources need havend, and otherwise asks the cluster for
+ * permission. `reply` is answered when the decision is known. */
 void core_detach(struct core *core, struct api_reply *reply);
-/* After each event: answers the request when the cluster has decided. */
+/* Answers a pending request once the cluster state machine has decided. Called after each event. */
 void core_detach_turn(struct core *core);
-/* The node has told the others that it exits. */
+/* Removes the lifetime limit of the virtual IPs, notifies the supervisor, and stops the event loop. Called
+ * when the node has told its peers that it is exiting. */
 void core_detach_exit(struct core *core);
-/* False, after printing the reason: `fresh` would let this node start resources that may be running on a detached node. */
+/* Returns false, and prints the reason to `to`, if the configuration `fresh` would let this node start
+ * resources that may be running on a detached node. */
 bool core_detach_allows_reload(const struct core *core, const struct config *fresh, FILE *to);
-/* Why `node` must not be fenced now, or NULL. */
+/* Returns why `node` must not be fenced now, or NULL if it may be. */
 const char *core_detach_forbids_fencing(const struct core *core, int node);

@@ -72,9 +72,10 @@ static void wake_supervisor(struct core *core)
                 eventfd_write(core->inherited.ledger->watch_fd, 1);
 }
 
-/* Returns whether no group is still being stopped. The watchdog must not be armed until the first haven-core
- * has stopped everything that an earlier havend may have left running. Opening the device sends a keepalive,
- * which would postpone a reset that other nodes may be relying on. */
+/* Returns whether no group is being stopped or has failed to stop. The caller waits for this before it arms
+ * the watchdog, so that everything that an earlier havend may have left running is stopped first. Opening the
+ * watchdog device sends a keepalive. If that happened earlier, it would postpone a reset that other nodes
+ * rely on to end those groups. */
 static bool cleared(const struct core *core)
 {
         const struct cluster_promise *p = cluster_promise(core->brain);
@@ -147,8 +148,9 @@ void core_stop_failed(struct core *core, int group)
 
         if (g->on_stop_failure != STOP_FAILURE_RESET)
                 return;
-        /* A group without an epoch was left over from an earlier havend. It would fail to stop after every
-         * reboot too, so a reset would only cause a reboot loop. */
+        /* Do not reset for a group without an epoch. This havend never started such a group, and is only
+         * cleaning up after an earlier havend. The same cleanup would fail after every reboot, so a reset
+         * would cause a reboot loop. */
         const struct ledger_group *entry = ledger_group(core->inherited.ledger, g->id);
         if (!entry || entry->epoch_n == 0)
                 return;

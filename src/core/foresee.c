@@ -29,7 +29,9 @@ bool core_has_quorum_without(const struct core *core, uint8_t node, instant now)
         return s.votes - counts >= s.needed;
 }
 
-/* Exclusive data that an unreachable node might still write is not handed to another node (rule 15). */
+/* Only a group with `exclusive = data` can stay blocked, because it is not handed to another node while the
+ * unreachable node might still write the data (rule 15). Fencing lifts the block. So does an armed watchdog,
+ * or, with a weak arbiter, a setting that accepts the risk of split brain. */
 bool core_stays_blocked(const struct core *core, const struct cluster_group *g, uint8_t node, bool can_fence)
 {
         bool weak = cluster_arbiter(core->brain) == CLUSTER_ARBITER_WEAK;
@@ -65,7 +67,7 @@ static json_t *moves_json(const struct core *core, const struct placement *to, u
 {
         json_t *moves = json_array();
 
-        /* Locks have the higher indices and are skipped. */
+        /* Iterate over the groups only. Cluster locks follow them in the same array, and are not shown. */
         for (int g = 0; g < (int)core->config->group_count; g++) {
                 const struct cluster_group *group = &core->settings->group[g];
                 const char *why = "the quorum would be lost";
@@ -149,8 +151,9 @@ int core_foresee(void *user, const struct request *r, char *text, size_t size, j
 
 /* --- Groups that further failures would stop, although a quorum remains --- */
 
-/* Returns the groups that run on the nodes in `lost` and could not run anywhere without them. Stores in
- * *ret_next the nodes that would take over the remaining groups of the lost nodes. */
+/* Simulates the failure of the nodes in the bit mask `lost`. Returns a bit mask of the groups that run on
+ * these nodes and would stop, because no other node could run them. Stores in *ret_next a bit mask of the
+ * nodes that would take over the other groups of the failed nodes. */
 static uint64_t stopped_without(const struct core *core, uint64_t lost, uint64_t *ret_next)
 {
         const struct what_if what = {.lost = lost, .group = CLUSTER_GROUPS_MAX};
@@ -200,7 +203,8 @@ void core_foresee_stops(const struct core *core, int failures, char *text, size_
         text[0] = '\0';
         for (int g = 0; g < (int)core->config->group_count; g++) {
                 uint8_t owner = owner_of(core, g);
-                /* An offline owner has already failed. */
+                /* Simulate only the failure of owners that are online. An offline owner has already
+                 * failed. */
                 if (owner != NODE_NONE && is_there(core, owner, now))
                         owners |= 1ULL << owner;
         }

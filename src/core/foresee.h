@@ -11,6 +11,7 @@ bool core_has_quorum_without(const struct core *core, uint8_t node, instant now)
 bool core_stays_blocked(const struct core *core, const struct cluster_group *g, uint8_t node, bool can_fence);
 
 /* survives.c */
-/* Fills in whether each group would survive the failure of its node, and corrects the view's summary of
- * tolerated failures accordingly. The quorum fields of the view must have been filled in already. */
+/* Fills in, for each group in `v`, whether the group would survive the failure of its node. Also corrects the
+ * summary in `v` of how many node failures the cluster tolerates. The quorum fields of `v` must have been
+ * filled in already. */
 void core_survival_view(const struct core *core, instant now, struct view *v);

@@ -43,8 +43,8 @@ struct fresh_reader;
  * take ownership of the configuration by setting fresh->config to NULL. */
 int fresh_reader_new(uv_loop_t *loop, void (*on_read)(void *user, struct fresh *fresh), void *user,
                      struct fresh_reader **ret_reader);
-/* Cancels the callback and frees the reader, which may be NULL. A busy reader is leaked, because its read
- * might hang. */
+/* Frees the reader, which may be NULL. The callback is not called afterwards. If a read is in progress, the
+ * reader is deliberately leaked, because waiting for the read might block forever. */
 void fresh_reader_free(struct fresh_reader *r);
 /* Starts to read the file. Must not be called while a read is in progress. */
 void fresh_read(struct fresh_reader *r, const char *path);

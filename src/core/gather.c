@@ -1,20 +1,22 @@
 /* Implements `haven events --all`, which merges the events of all reachable nodes into one timeline. This
  * file also decides which data is attached to each heartbeat, and dispatches the data that arrives.
  *
- * A heartbeat can carry one extra message, called a post. Requests for events and their answers take turns
- * with the posts of the replicated alert state and the other types below. No events are sent unless a node
- * has asked for them.
+ * A heartbeat can carry one extra message, called a post. There are several types of post (POST_*), and they
+ * take turns. Two types serve `haven events --all`: the request for events, and the answer. No events are
+ * sent unless a node has asked for them.
  *
- * Every post other than one of the alert state begins with eight zero bytes, which a post of the alert state
- * never does. A node with a release that predates this format rejects the whole post, and is listed as not
- * answering. The zero bytes are followed by the type (u8). The two types for events continue as follows:
+ * A post of the replicated alert state has no header, and never begins with eight zero bytes. Every other
+ * post begins with eight zero bytes, followed by its type (u8). An older release that knows only the alert
+ * state rejects such a post, so its node is listed as not answering. The two types for events continue as
+ * follows:
  *
  *   POST_ASK      request number u32, events wanted u16, pieces received without a gap u16,
  *                 total pieces u16 (0: not known yet)
  *   POST_ANSWER   request number u32, index of this piece u16, total pieces u16, a part of the text
  *
- * The text has one event per line in JSON, oldest first. The requester repeats its request until it has all
- * pieces. For each request, the other node sends the pieces once, starting at the first missing one. */
+ * The text has one event per line in JSON, oldest first, and is split into pieces that fit into a heartbeat.
+ * The requester repeats its request until it has all pieces. For each request, the other node sends the
+ * pieces once, starting at the first missing one. */
 #include "core/core.h"
 
 #include "api/view_json.h"
@@ -29,12 +31,14 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* With its header and the heartbeat, a piece of this size fits into one Ethernet frame. */
+/* Maximum number of bytes of event text in one heartbeat. With its header and the heartbeat, a piece of this
+ * size fits into one Ethernet frame. */
 #define PIECE_MAX  1100
 #define PIECES_MAX 256
 #define EVENTS_MAX 200 /* per node */
 #define LOOK_MS    50
-/* Timeout for a node that sends no piece. It is extended to 20 heartbeat intervals if that is longer. */
+/* How long to wait for the next piece of a node's answer before giving up on that node. If 20 heartbeat
+ * intervals are longer, that time is used instead. */
 #define PATIENCE span_s(2)
 
 enum {
@@ -373,7 +377,8 @@ size_t core_post(void *user, int node, uint8_t *bytes, size_t size)
         struct writer w;
         size_t n = 0;
 
-        /* The types take turns, so that a long transfer does not block the others. */
+        /* Try the types of post in rotation, so that a long transfer of one type does not block the
+         * others. */
         for (int i = 0; i < POST_TYPES && n == 0; i++) {
                 int type = g->turn[node];
 
@@ -416,8 +421,8 @@ int core_gather_open(struct core *core)
         core->gather = calloc(1, sizeof(*core->gather));
         if (!core->gather)
                 return -ENOMEM;
-        /* Start at a random number, because other nodes may still have cached their answers to the previous
-         * haven-core. */
+        /* Begin the request numbers at a random value. Other nodes cache their last answer by request number,
+         * and must not mistake a new request for one of the previous haven-core. */
         randombytes_buf(&core->gather->number, sizeof(core->gather->number));
         return 0;
 }

@@ -116,8 +116,9 @@ static void start_everywhere(struct core *core, const struct cluster_action *a)
         engine_start(core->engine, a->group, to_engine(a->epoch), ENGINE_ALL, false);
 }
 
-/* Records in shared memory whether the group has exclusive data. The supervisor stops the watchdog's
- * keepalives while such a group is held without a lease, and it does not read the configuration. */
+/* Records in shared memory whether the group has `exclusive = data`. The supervisor needs this flag because
+ * it does not read the configuration. If such a group is still on this node when the lease has expired, the
+ * supervisor lets the watchdog reset the machine. */
 static void note_data(struct core *core, int group)
 {
         const struct config_group *g = &core->config->group[group];
@@ -155,8 +156,9 @@ static void migrate(struct core *core, const struct cluster_action *a, enum engi
         engine_migrate(core->engine, a->group, to_engine(a->epoch), step, core->config->node[a->node].name);
 }
 
-/* Prepares this node as the target of a live migration. The group is marked as held from this point on, so
- * that the watchdog covers a resource that arrives. */
+/* Prepares this node as the target of a live migration. The group is marked as held in shared memory before
+ * the resource arrives, so that the watchdog resets this machine if the lease expires while the resource is
+ * here. */
 static void prepare_migration(struct core *core, const struct cluster_action *a)
 {
         note_data(core, a->group);
@@ -243,8 +245,9 @@ static void look_anew(struct core *core, const struct config_check *check)
                         check->name, strerror(-error));
 }
 
-/* Records a change of a check's state. An alert is raised only for the first failure, not if the check fails
- * again after a restart of the group, and for a recovery only if the failure was reported. */
+/* Logs that a check of the group has gone up or down, and raises an alert if that is news. A failure raises
+ * an alert only once, even if the check fails again after the group was restarted. A recovery raises an alert
+ * only if the failure did. */
 static void tell_check(struct core *core, int group, int check, bool up, const char *text)
 {
         uint8_t *down = &core->started[group].down, bit = (uint8_t)(1U << check);
@@ -316,7 +319,8 @@ int core_checks_open(struct core *core)
                 error = checker_new(core->loop, program, on_check_result, core, &core->checker);
         if (!error)
                 checker_load(core->checker,
-                             /* If the file is missing, all checks start as unknown. */
+                             /* Load the results that the previous haven-core saved. Without that file, all
+                              * checks start as unknown. */
                              checks_path(core, path));
         if (!error)
                 checker_keep(core->checker, checks_path(core, path));
@@ -337,7 +341,8 @@ static void checks_start(struct core *core, int group)
                                 "group %s: check %s cannot be started: %s; this check will not detect any failure until you fix the cause and run 'haven restart'",
                                 g->name, g->check[i].name, strerror(-error));
                 else if (checker_result(core->checker, g->check[i].id, &result, text) &&
-                         result.state == VERDICT_UP) /* The check kept running through a reload. */
+                         /* The check has already passed, and kept running through a reload. */
+                         result.state == VERDICT_UP)
                         core->started[group].served |= (uint8_t)(1U << i);
         }
 }
@@ -362,8 +367,9 @@ void core_checks_repeat_failed(struct core *core, int group)
                         look_anew(core, &g->check[i]);
 }
 
-/* Invalidates the check results of an adopted group that has failed. They describe the resources that the
- * previous haven-core left running, and not the ones that are started in their place. */
+/* Handles the failure of a group that was adopted from the previous haven-core: discards the saved check
+ * results that contradict the failure. Those results describe the old resources, and must not be applied to
+ * the ones that are started in their place. */
 static void begin_anew(struct core *core, int group)
 {
         const struct config_group *g = &core->config->group[group];
@@ -403,8 +409,8 @@ static void tell_brain(struct core *core, const struct engine_report *r, enum cl
                                                  .text = r->text});
 }
 
-/* Returns the event kind for a resource, which is the name of its type. All database servers share one
- * kind. */
+/* Returns the kind under which an event about a resource is logged. This is the name of the resource type,
+ * except that PostgreSQL and MariaDB share the kind "database". */
 static const char *event_kind_of_resource(enum resource_kind kind)
 {
         return kind == RESOURCE_POSTGRESQL || kind == RESOURCE_MARIADB ? "database"
@@ -497,7 +503,8 @@ void core_report(void *user, const struct engine_report *r)
         case ENGINE_ENDED: tell_brain(core, r, CLUSTER_EV_ENDED, false); break;
         case ENGINE_MIGRATED: tell_brain(core, r, CLUSTER_EV_MIGRATED, true); break;
         case ENGINE_NOT_MIGRATED:
-                /* Check failures were ignored during the migration. */
+                /* Check failures were ignored during the migration, so have any check that is still down
+                 * report again. */
                 core_checks_repeat_failed(core, r->group);
                 tell_brain(core, r, CLUSTER_EV_MIGRATED, false);
                 break;
@@ -526,8 +533,8 @@ void core_report(void *user, const struct engine_report *r)
         }
 }
 
-/* Returns a mask of the groups that haven has never managed. Their addresses are not leftovers and must not
- * be removed. */
+/* Returns a bit mask of the groups that haven has never managed, because they have been in maintenance from
+ * the beginning. Their addresses were not left behind by haven, and must not be removed. */
 static uint64_t never_managed(const struct core *core)
 {
         char text[STATE_TEXT];

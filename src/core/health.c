@@ -134,7 +134,9 @@ static const struct problem *disqualifier(const struct core *core, int group)
                     (p->group[0] && strcmp(p->group, g->name) != 0))
                         continue;
                 if (strcmp(p->code, "node-check-down") == 0)
-                        continue; /* judge() applies the node's own checks without delay. */
+                        /* Skip this problem, because judge() already handles the node's own checks, and does
+                         * so without a delay. */
+                        continue;
                 return g->everywhere || !memchr(g->node, core->self, g->node_count) || holds_unit(core, group)
                                ? NULL
                                : p;
@@ -164,8 +166,9 @@ void core_health_turn(struct core *core)
                 uint32_t id = core->config->group[g].id;
                 const struct assignment *a = document_group_at(cluster_document(core->brain), id, (size_t)g);
                 bool failed = a && a->failed & 1ULL << core->self;
-                /* A failure record has been cleared. `haven clear` usually follows a repair, and may have
-                 * been run on another node, so repeat the readiness checks here. */
+                /* If the record of the group's failure on this node has just disappeared, an operator has run
+                 * `haven clear`, possibly on another node. That usually follows a repair, so repeat this
+                 * node's readiness checks at once. */
                 if (!failed && is_in(&marks->failed, id))
                         core_problems_recheck(core);
                 put(&marks->failed, id, failed);
@@ -288,6 +291,8 @@ void core_health_open(struct core *core, const struct config *old)
         }
         core_reading_look(core);
         judge(core, "the configuration of this node's health checks was reloaded");
-        if (core->unwell) /* The state machine assumes that the node is eligible for a newly added group. */
+        /* The state machine assumes that this node is eligible for any group that the reload has added, so
+         * tell it otherwise. */
+        if (core->unwell)
                 tell_all(core, "a health check of this node is failing ('haven checks' shows which one)");
 }

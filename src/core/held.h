@@ -8,10 +8,11 @@
 
 struct core;
 
-/* Starts the measurement. An iteration that takes a quarter of the lease duration or longer causes an event,
- * at most once a minute. */
+/* Starts the measurement. If an iteration takes a quarter of the lease duration or longer, a warning is
+ * written to the event log, at most once a minute. */
 void core_held_open(struct core *core);
-/* Names the current activity for the event, in case this iteration takes too long. `what` is not copied. */
+/* Describes what the event loop is doing, so that the warning can name the cause if this iteration takes too
+ * long. `what` is not copied, and must stay valid until the iteration ends. */
 void core_held_by(struct core *core, const char *what);
 /* Returns the duration of the longest iteration so far. */
 span core_held_most(const struct core *core);

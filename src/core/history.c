@@ -7,8 +7,9 @@
 
 #include <stdio.h>
 
-/* Returns the alert that this node raises for the event, or 0. If all nodes observe the event, only the
- * leader raises the alert. */
+/* Returns the alert (a bit of enum alert_on) that this node must raise for the event, or 0 for none. Some
+ * events, such as a node failure, are observed by every node. Only the leader raises the alert for those, to
+ * avoid duplicates. */
 static unsigned alert_of(const struct core *core, const struct note *note)
 {
         bool leads = cluster_leader(core->brain) == core->self;
@@ -71,8 +72,8 @@ void core_tell(struct core *core, const char *kind, enum code code, const char *
                 alert);
 }
 
-/* Returns whether the event can result from a timeout. Such events are annotated with this node's resource
- * pressure, which shows whether the delay was local. */
+/* Returns whether an event of this kind can be caused by a timeout. The caller adds this node's CPU, I/O and
+ * memory pressure to such events, so that an operator can see whether this node was itself overloaded. */
 static bool is_about_time(enum note_kind kind)
 {
         return kind == NOTE_PAUSED || kind == NOTE_LEASE_LOST || kind == NOTE_NODE_DOWN ||

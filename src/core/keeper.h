@@ -8,8 +8,8 @@
 
 struct keeper;
 
-/* Produces the contents of the file in memory from malloc(), which the keeper frees. Returns 0 or a negative
- * errno. */
+/* Callback that produces the contents of the file. It stores a buffer from malloc() in *ret_bytes, which the
+ * keeper frees, and its size in *ret_n. Returns 0 or a negative errno. */
 typedef int keeper_bytes_fn(void *user, uint8_t **ret_bytes, size_t *ret_n);
 /* Creates a keeper for the file. Returns 0 or a negative errno. */
 int keeper_new(uv_loop_t *loop, const char *path, keeper_bytes_fn *bytes, void *user,

@@ -61,8 +61,8 @@ struct lock_here {
         struct client *client; /* the holder; NULL if it has gone or has not reconnected */
         bool unclaimed;        /* a holder from the previous haven-core may still be running */
         bool stopping;
-        bool away;       /* revoked: the status file does not list the lock */
-        instant end_at;  /* when to revoke (if `stopping`) or release (if `unclaimed`) */
+        bool away;      /* revoked: the status file does not list the lock */
+        instant end_at; /* deadline for the holder to release (if `stopping`) or reconnect (if `unclaimed`) */
         instant free_at; /* with `away`: when the program must have noticed the revocation */
         instant began;
         bool told;
@@ -424,9 +424,10 @@ static void cgroup_of(const struct locks *l, const struct lock_here *h, char pat
         runs_cgroup(l->core->inherited.ledger->cgroup_root, h->name, path);
 }
 
-/* Revokes the lock because the program's time is up, or because it is unknown whether the program still runs.
- * A program in haven's cgroup is then killed. Any other program finds the revocation in the status file, but
- * may rely on the lease that it last read there until `free_at`. */
+/* Revokes the lock, because its holder has not released it in time or might have gone. The caller then kills
+ * the program if it is in haven's cgroup. Any other program learns of the revocation from the status file. It
+ * may trust the lease that it last read there, so the lock stays unavailable to others until that lease ends
+ * (`free_at`). */
 static void take_from_program(struct locks *l, struct lock_here *h)
 {
         struct client *c = h->client;
@@ -485,7 +486,8 @@ static void on_look(uv_timer_t *timer)
                 uv_timer_stop(timer);
 }
 
-/* Schedules on_look(). A direct call could be re-entered, because its events can release other locks. */
+/* Schedules on_look(). It is not called directly because its events can lead back here, which would re-enter
+ * it. */
 static void look_soon(struct locks *l)
 {
         uv_timer_start(&l->timer, on_look, 0, LOOK_EACH_MS);
@@ -620,7 +622,7 @@ bool core_lock_is_away(const struct core *core, uint32_t id)
 
 static int listen_on(uv_pipe_t *server, const char *path)
 {
-        unlink(path); /* Left by an earlier haven-core; havend's lock file excludes other users. */
+        unlink(path); /* Any socket here is stale, because a lock file ensures that only one havend runs. */
         int error = uv_pipe_bind(server, path);
         if (!error && chmod(path, 0666) == -1) /* on_connection() checks each client's rights. */
                 error = -errno;

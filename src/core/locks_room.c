@@ -1,10 +1,12 @@
-/* Checks during a reload that the new configuration is compatible with the locks in use. Locks count toward
- * the limit on groups, and are distinguished from groups only by a hash of their names. */
+/* Checks during a reload that the new configuration is compatible with the cluster locks in use. The state
+ * machine treats a lock like a group. Locks therefore count toward the limit on the number of groups, and the
+ * name of a group must not have the same hash (ID) as the name of a lock. */
 #include "core/core.h"
 
 #include <stdio.h>
 
-/* Returns the group that is defined last. If there are too many groups, the error points to this one. */
+/* Returns the group that is defined last in the configuration files. The error about too many groups is
+ * reported at that group's line. */
 static const struct config_group *last_in_file(const struct config *c)
 {
         const struct config_group *last = &c->group[0];

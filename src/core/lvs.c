@@ -28,7 +28,8 @@ static json_t *new_array(json_t *object, const char *name)
         return array;
 }
 
-/* `bytes` is false for the nftables backend, which counts only connections. */
+/* Returns the traffic counters as a JSON object. If `bytes` is false, packet and byte counts are omitted; the
+ * nftables backend counts only connections. */
 static json_t *traffic_json(const struct traffic *t, bool bytes)
 {
         json_t *json = json_object();
@@ -46,7 +47,8 @@ static json_t *traffic_json(const struct traffic *t, bool bytes)
         return json;
 }
 
-/* `actual` is NULL if the server is not in the kernel's table. */
+/* Describes a real server as a JSON object. `wanted` is its desired state. `actual` is its entry in the
+ * kernel's table, or NULL if it has none. */
 static json_t *server_json(const struct real_server *wanted, const struct real_server *actual, bool bytes)
 {
         char text[SERVER_TEXT];
@@ -92,7 +94,8 @@ static json_t *planned_json(const struct director *d, size_t service, size_t ser
         json_t *json = server_json(to_be, is, director_counts_bytes(d));
 
         if (!is_wanted)
-                json_object_del(json, "weight_wanted"); /* The server should not be in the table. */
+                /* The server is meant to be absent from the kernel's table, so it has no desired weight. */
+                json_object_del(json, "weight_wanted");
         put_text(json, "state", server_state_name(farm_server(director_farm(d), service, server)));
         put_checks(d, s, json);
         return json;

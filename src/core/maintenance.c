@@ -98,7 +98,7 @@ void core_maintenance_view_group(const struct core *core, int group, struct view
         struct suspension s = suspension_of(core, group);
         struct maintenance own = recorded(core, group);
 
-        if (s.cause == SUSPENSION_DETACHED) /* the state of the group or node says so */
+        if (s.cause == SUSPENSION_DETACHED) /* The state of the group or node already shows this. */
                 s.cause = SUSPENSION_NONE;
         if (s.cause == SUSPENSION_NONE && !own.on)
                 return;

@@ -17,8 +17,9 @@ static bool is_moving(const struct core *core, int group, const struct assignmen
         return s == GROUP_STARTED || s == GROUP_STOPPING;
 }
 
-/* Returns the node whose files are replicated, or -1. An assignment to an earlier run of havend on this node
- * does not count, because it has ended. */
+/* Returns the node that is the primary of the group's mirrors, or -1 if there is none. During a switchover
+ * (`moves`), that is still the previous owner. If the group was assigned to this node before havend was last
+ * started, the assignment has ended, and the result is -1. */
 static int primary_of(const struct core *core, const struct assignment *a, bool moves)
 {
         if (moves)

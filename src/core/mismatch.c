@@ -5,7 +5,8 @@
 
 #include "base/text.h"
 
-/* How long a rejection counts as recent. The transport reports each node's rejected packets once a minute. */
+/* How long a report of rejected packets stays valid. This is a little more than a minute, because the
+ * transport reports each node's rejected packets only once a minute. */
 #define REPORT_VALID span_s(70)
 #define QUIET_MIN    span_s(3)
 

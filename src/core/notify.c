@@ -19,8 +19,8 @@
 #define RUN_MAX_MS 60000 /* the program is killed after this time */
 #define END_MAX_MS 5000  /* how long a leaving node waits for the final calls */
 
-/* When a split brain ends, both nodes still run the group for a moment. The delay ensures that only the node
- * that keeps the group repeats MASTER. */
+/* Delay before the MASTER call is repeated. When a split brain ends, both nodes still run the group for a
+ * moment. The delay ensures that only the node that keeps the group repeats the call. */
 #define REPEAT_AFTER span_s(1)
 
 enum part { PART_UNTOLD, PART_BACKUP, PART_MASTER, PART_FAULT, PART_STOP };
@@ -66,7 +66,8 @@ static struct notified *entry(struct core *core, uint32_t group)
         return unused;
 }
 
-/* A started group that this core is still adopting has not changed its state. */
+/* Returns the group's state on this node. A started group that this haven-core is still adopting counts as
+ * started. */
 static enum hold_state hold_of(const struct core *core, uint32_t group)
 {
         const struct cluster_promise *p = cluster_promise(core->brain);

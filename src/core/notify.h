@@ -3,6 +3,7 @@
 
 struct core;
 
-/* Schedules another MASTER call if this node is MASTER for the group. Another node may have run the group in
- * the meantime, and its `notify` program may have redirected external state. */
+/* Schedules another call of the group's `notify` program with the role MASTER, if this node already has that
+ * role. This is needed after a split brain: another node may have run the group meanwhile, and its `notify`
+ * program may have pointed external systems at that node. */
 void core_notify_repeat(struct core *core, int group);

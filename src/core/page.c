@@ -17,12 +17,13 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* How long after its planned wakeup haven-core still counts as running. The supervisor allows a delayed
- * haven-core one second, and then starts a new one. */
+/* How long after its planned wakeup readers of the status file still regard haven-core as running. The margin
+ * must cover a restart: the supervisor waits one second for a delayed haven-core, and then starts a new
+ * one. */
 #define AWAKE_MARGIN span_s(3)
-/* The status file shows the lease as ending up to this much earlier, so that programs stop before the
- * supervisor would kill them. The lease is renewed with every heartbeat, so one that has not been renewed by
- * then is about to expire anyway. */
+/* Maximum time by which the lease in the status file ends before the real lease, so that programs can stop
+ * before the supervisor would kill them. The margin costs nothing in normal operation: the lease is renewed
+ * with every heartbeat, so it gets this close to its end only if it is about to expire anyway. */
 #define LEASE_MARGIN span_ms(20)
 
 struct page_writer {
@@ -216,8 +217,8 @@ void core_page_write(struct core *core)
                 w->page->list[(serial + 1) % 2] = w->next;
                 atomic_store(&w->page->serial, serial + 1);
         }
-        /* Publish the lease after the list, so that a new lease never covers a group that was lost under the
-         * previous lease. */
+        /* Publish the lease after the list. In the opposite order, a reader could combine the new lease with
+         * the old list, and conclude that this node still holds a group that it has lost. */
         struct timing t = cluster_timing(core->brain);
         span margin = span_min(LEASE_MARGIN, span_min(t.again, span_us(t.heartbeat.us / 4)));
         atomic_store(&w->page->until_us, instant_sub(cluster_promise(core->brain)->lease_end, margin).us);

@@ -38,8 +38,9 @@ void core_pill_tell(struct core *core)
 
 /* --- Receiving pills --- */
 
-/* Requests a reset if a pill has been received since the machine booted. This happens if the supervisor was
- * killed before it could reset the machine. The other nodes rely on that reset. */
+/* Requests a reset of the machine if the file `mark` shows that a poison pill was received since the machine
+ * booted. The machine is still running in that case only because the supervisor was killed before it could
+ * reset it. The reset must still happen, because the other nodes rely on it. */
 static void reset_if_taken(struct core *core, const char *mark)
 {
         uint8_t noted[PILL_BOOT], boot[PILL_BOOT];
@@ -134,8 +135,9 @@ static void stop(struct core *core)
         core->pill_due = INSTANT_LONG_AGO;
 }
 
-/* Handles haven-pill's report of a received pill. The reset also happens if haven-core hangs, but a running
- * haven-core records an event and wakes the supervisor immediately. */
+/* Reads haven-pill's report of a received pill, if there is one, logs an event and wakes the supervisor. This
+ * only speeds up the reset: haven-pill requests the reset through shared memory, so it also happens if
+ * haven-core hangs. */
 static void hear(struct core *core)
 {
         uint8_t from;

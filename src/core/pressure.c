@@ -7,7 +7,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define WORTH_SAYING 10.0 /* percent; less than this is normal on a busy machine */
+/* Pressure below this percentage is normal on a busy machine, and is not mentioned. */
+#define WORTH_SAYING 10.0
 
 /* Returns the percentage of the last ten seconds in which some task was waiting for the resource, or 0 if it
  * is unknown. */

@@ -12,8 +12,10 @@
 #include <sodium.h>
 #include <stdlib.h>
 
-#define COLLECT_EVERY  span_s(1)
-#define REPORT_MAX_AGE span_s(20) /* extended to 20 heartbeat intervals if that is longer */
+#define COLLECT_EVERY span_s(1)
+/* Age at which another node's report is discarded. If 20 heartbeat intervals are longer, that time is used
+ * instead. */
+#define REPORT_MAX_AGE span_s(20)
 
 _Static_assert(NODES_MAX <= PROBLEM_PEERS_MAX && NAME_SIZE <= PROBLEM_NAME_SIZE,
                "a problem can name every node");
@@ -22,7 +24,8 @@ struct problems {
         struct problem_table *table;
         struct problem_exchange *exchange;
         struct problem_list own, cluster;
-        struct incarnation incarnation[NODES_MAX]; /* each node's incarnation at the last collection */
+        /* each node's incarnation at the last collection, to detect that its haven-core has restarted */
+        struct incarnation incarnation[NODES_MAX];
         struct health_marks marks;
         instant due;
         uint32_t recheck;
@@ -150,7 +153,9 @@ static void collect(struct core *core)
                                         .wall_us = wall_now_us(),
                                         .recheck = p->recheck};
 
-        p->due = INSTANT_NEVER; /* Prevents recursion if a probe completes immediately and causes a turn. */
+        /* Block further collections. A probe can complete immediately and cause an event, which would
+         * otherwise call this function recursively. */
+        p->due = INSTANT_NEVER;
         text_format(object, sizeof(object), "node %s", to.node);
         examine_reports(core, &to);
         ask_sources(core, &to);
@@ -169,7 +174,8 @@ void core_problems_turn(struct core *core)
                 return;
         if (instant_reached(instant_now(), core->problems->due))
                 collect(core);
-        if (core->problems->due.us != INSTANT_NEVER.us) /* Skip this during a collection or a reload. */
+        /* `due` is INSTANT_NEVER during a collection or a reload, when the list must not be used. */
+        if (core->problems->due.us != INSTANT_NEVER.us)
                 core_health_turn(core);
 }
 

@@ -6,13 +6,13 @@
 #include "core/core.h"
 #include "problem/list.h"
 
-/* Returns 0 or -ENOMEM. */
+/* Creates the empty list. Returns 0 or -ENOMEM. */
 int core_problems_open(struct core *core);
 void core_problems_close(struct core *core);
 /* Collects this node's problems if a second has passed since the last collection. Called in each turn. */
 void core_problems_turn(struct core *core);
-/* No problems are collected between these two calls. A reload uses them while some modules still have the
- * previous configuration. */
+/* These two functions pause and resume the collection of problems. A reload pauses it for as long as some
+ * modules still use the previous configuration. */
 void core_problems_suspend(struct core *core);
 void core_problems_resume(struct core *core);
 /* Makes all readiness checks of this node run again immediately. */
@@ -20,16 +20,17 @@ void core_problems_recheck(struct core *core);
 /* Returns the cluster's list as of the last collection, sorted by problem_list_rank(). The list is valid
  * until the next collection. */
 const struct problem_list *core_problems(const struct core *core);
-/* Collects this node's problems, if that is currently possible, and copies the cluster's list into the
- * view. */
+/* Copies the cluster's list and the resulting health into the view. This node's problems are collected again
+ * first, unless an event is being handled, a reload is in progress, or this process is exiting. */
 void core_problems_view(struct core *core, struct view *v);
 /* These functions write and read the problem reports that are attached to heartbeats. core_problems_write()
  * returns false if there is nothing to send. */
 bool core_problems_write(struct core *core, int node, struct writer *w);
 void core_problems_read(struct core *core, int node, struct reader *r);
 
-/* The sources of problems. Each is called in every collection, with a sink that names this node and no group.
- * A source must not block and must not call core_event(). */
+/* Each of these functions examines one area, and reports the problems that it finds to `to`
+ * (problem/problem.h). All of them are called in every collection, with `to` set to this node and to no
+ * group. They must not block and must not call core_event(). */
 void core_monitoring_problems(struct core *core, const struct problem_sink *to);
 void core_web_problems(struct core *core, const struct problem_sink *to);
 void core_node_problems(const struct core *core, const struct problem_sink *to);

@@ -1,10 +1,12 @@
 /* Raises the problems of the interfaces and gateways that virtual IPs use, and decides whether this node is
  * cut off from its clients.
  *
- * A node whose gateway does not reply compares itself with the other nodes. Every node reports an
- * unresponsive gateway immediately, as an unconfirmed problem, and probes the gateway every second while
- * another node reports it. If a node does not report the problem for several seconds, it must therefore be
- * able to reach the gateway. Only then do the groups move. */
+ * A gateway that does not reply may itself have failed, and moving the groups would then not help. A node
+ * therefore counts as cut off only if another node can reach the gateway. The nodes learn this from each
+ * other's lists of problems. Every node reports an unresponsive gateway immediately, as an unconfirmed
+ * problem, and probes the gateway every second while another node reports it. So if another node does not
+ * report the problem for several seconds, that node must be able to reach the gateway. Only then do the
+ * groups move. */
 #include "core/problems.h"
 
 #include "base/text.h"
@@ -16,12 +18,16 @@
 #define MISSES_TO_CONFIRM  5
 #define REPLIES_TO_RECOVER 3
 
-/* Each probe that fails while another node reaches the gateway adds evidence. Probes are one second apart. */
-#define EVIDENCE_NEEDED    16
-#define EVIDENCE_LINK_UP   1
-#define EVIDENCE_LINK_DOWN 4 /* if that node's heartbeats do not arrive on the interface either */
-/* Applies if the gateway has never replied and no group has to move. A quick decision prevents a failback to
- * this node. */
+/* This node counts as cut off when it has collected EVIDENCE_NEEDED points against one other node. Each probe
+ * of the gateway that fails here, while that node seems to reach the gateway, adds one of the amounts below.
+ * Probes are one second apart. EVIDENCE_LINK_UP is the normal amount. */
+#define EVIDENCE_NEEDED  16
+#define EVIDENCE_LINK_UP 1
+/* Points per probe if the other node's heartbeats do not arrive on the interface either. */
+#define EVIDENCE_LINK_DOWN 4
+/* Points per probe if the gateway has never replied to this node, and no group that uses the gateway runs
+ * here. No group has to move in that case, and a quick decision keeps groups from failing back to this
+ * node. */
 #define EVIDENCE_NEW 8
 
 #define INTERFACE_FAULTS_MAX 32
@@ -77,8 +83,9 @@ static bool is_online(const struct core *core, int node, instant now)
         return cluster_node(core->brain, (uint8_t)node, now, text, sizeof(text)) != NODE_OFFLINE;
 }
 
-/* Returns a sink for a fault that affects `groups`. A fault that affects several groups is one problem, which
- * names no group. */
+/* Returns a copy of `to` for reporting a fault of `object` that affects the groups in the bit mask `groups`.
+ * If exactly one group is affected, the problem names it. A fault that affects several groups is reported
+ * once, without a group. */
 static struct problem_sink sink_for(const struct core *core, const struct problem_sink *to, uint64_t groups,
                                     const char *object)
 {
@@ -90,8 +97,9 @@ static struct problem_sink sink_for(const struct core *core, const struct proble
         return about;
 }
 
-/* Returns whether setting `disqualifies` would affect exactly these groups. A problem can name either one
- * group or all groups of the node. */
+/* Returns whether a problem that affects `groups` may be marked with `disqualifies`, which keeps groups away
+ * from this node. The mark applies either to the one group that the problem names or to all groups of the
+ * node. For any other set of groups, it would also keep away groups that are not affected. */
 static bool can_disqualify(const struct core *core, uint64_t groups)
 {
         return __builtin_popcountll(groups) == 1 || groups == groups_of(core, core->self);
@@ -172,7 +180,8 @@ static enum address_holder holder_of(const struct core *core, int group, instant
         }
         for (size_t i = 0; state == GROUP_STOPPED && i < g->node_count; i++)
                 if (!is_online(core, g->node[i], now))
-                        /* The group may be running on the other side of a partition. */
+                        /* A node of the group is offline, so the group might be running on the other side of
+                         * a network partition. */
                         return HOLDER_UNKNOWN;
         return state == GROUP_STOPPED ? HOLDER_NOBODY : HOLDER_UNKNOWN;
 }
@@ -199,7 +208,10 @@ static void assign_roles(struct core *core, int group, instant now, struct inter
                 if (peer)
                         role.peer = *peer;
                 else if (holder == HOLDER_PEER)
-                        role.holder = HOLDER_UNKNOWN; /* Only the active node's own check applies then. */
+                        /* This node does not know the active node's address on this network, so it cannot
+                         * tell that node's replies from those of another host. Only the active node then
+                         * checks the virtual IP. */
+                        role.holder = HOLDER_UNKNOWN;
                 address_set_role(a, &role);
                 if (bit && !address_carrier(a))
                         add_interface_fault(faults, r, a, bit);
@@ -208,7 +220,8 @@ static void assign_roles(struct core *core, int group, instant now, struct inter
 
 /* --- Gateways --- */
 
-/* Returns whether the node reports a problem with the neighbor named by `object`. */
+/* Returns whether `node` reports any problem about `object`, which names a gateway or another neighbor on the
+ * network. */
 static bool reports(const struct core *core, int node, const char *object)
 {
         const struct problem_list *list = core_problems(core);
@@ -220,8 +233,9 @@ static bool reports(const struct core *core, int node, const char *object)
         return false;
 }
 
-/* Returns whether the node would fail to report an unresponsive gateway, because its report is missing or it
- * has no usable interface or gateway. */
+/* Returns whether the absence of a gateway problem in the report of `node` proves nothing. That is the case
+ * if its report is missing, or if it has no usable interface or no gateway for `groups`, so that it cannot be
+ * probing the gateway. */
 static bool cannot_tell(const struct core *core, int node, uint64_t groups)
 {
         const struct problem_list *list = core_problems(core);
@@ -327,14 +341,16 @@ static void examine_neighbor(struct core *core, const struct problem_sink *to, s
                         "on that node, check that %s is up and that havend may use packet sockets (CAP_NET_RAW)",
                         n->device);
         p->confirmed = n->cut_off || n->misses >= MISSES_TO_CONFIRM;
-        /* If no node reaches the gateway, no node is better than another. */
+        /* Keep groups away from this node only if another node can reach the gateway. If no node reaches it,
+         * moving the groups would not help. */
         p->disqualifies = n->cut_off && can_disqualify(core, n->groups);
         if (n->is_essential && n->serves)
                 p->severity = SEVERITY_SERVICE_DOWN;
 }
 
-/* Raises a problem if this node has no gateway while another node reports that its own is unreachable. The
- * other node would otherwise conclude that this node can reach that gateway. */
+/* Handles the case that this node has no gateway at all, while another node reports that its gateway is
+ * unreachable. This node must then raise a problem too. The other node would otherwise take this node's
+ * silence as proof that this node can reach that gateway. */
 static void report_lack_of_gateway(const struct core *core, const struct problem_sink *to, uint64_t groups)
 {
         const struct problem_list *list = core_problems(core);
@@ -370,7 +386,8 @@ void core_address_problems(struct core *core, const struct problem_sink *to)
         for (size_t i = 0; i < faults.count; i++)
                 raise_interface_fault(core, to, &faults.item[i]);
         for (struct neighbor *n = survey_collect(core->takeover, to->now); n; n = n->next) {
-                n->groups &= groups; /* A reload may have removed groups since the last round. */
+                /* Drop the groups that a reload has removed since the neighbors were last probed. */
+                n->groups &= groups;
                 examine_neighbor(core, to, n);
                 has_gateway = true;
         }

@@ -5,7 +5,9 @@
 
 #include "base/text.h"
 
-#define RESPONSE_MAX_AGE span_s(3) /* extended to two failure timeouts if that is longer */
+/* The arbiter counts as responding if its last response is at most this old. If two failure timeouts are
+ * longer, that time is used instead. */
+#define RESPONSE_MAX_AGE span_s(3)
 
 static const struct problem_type arbiter_unreachable = {
         .code = "arbiter-unreachable",
@@ -35,8 +37,8 @@ static const struct problem_type arbiter_unwritable = {
         .remedy = "make the arbiter's storage writable, and free space on it",
 };
 
-/* The delay is long because a new arbiter also has no state, until the leader admits it after one failure
- * timeout. */
+/* `delay_s` is long so that a newly installed arbiter is not reported. Such an arbiter has no state either,
+ * until the leader admits it after one failure timeout. */
 static const struct problem_type arbiter_state_lost = {
         .code = "arbiter-state-lost",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -90,7 +92,8 @@ static void examine_strong(struct core *core, const struct problem_sink *to)
                 s.arbiter_answered.us && !instant_reached(to->now, instant_add(s.arbiter_answered, max_age));
         struct arbiter_diagnosis d = {0};
 
-        /* A node that cannot save its election term sends no requests to the arbiter. */
+        /* A node that cannot write its state file sends no requests to the arbiter, so the missing responses
+         * are not the arbiter's fault. */
         if (!responds && core->save_error)
                 return;
         if (core->witness)

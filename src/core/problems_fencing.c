@@ -70,8 +70,8 @@ static void check_devices(struct core *core, const struct problem_sink *to)
         struct prober_view view = {.config = core->config};
         char text[NOTE_TEXT];
 
-        /* The check of a poison pill device writes to this node's slot on the disk, so the node's index must
-         * be final. */
+        /* Do not test the devices until this node's index is final. The test of a poison pill device writes
+         * to the disk slot with that index, which might still belong to another node. */
         if (!core_numbered(core))
                 return;
         for (uint8_t i = 0; core->config->fence_count && i < (uint8_t)core->config->node_count; i++) {
@@ -128,7 +128,8 @@ static bool needs_filter(const struct config_group *g, int node)
         return false;
 }
 
-/* With `gate = try`, no problem is raised if the system does not permit the filter at all. */
+/* Raises a problem if the eBPF lease filter is not fully in effect although this node has groups with virtual
+ * IPs. With `gate = try`, a filter that the system does not permit at all is not a problem. */
 static void check_lease_filter(const struct core *core, const struct problem_sink *to)
 {
         const struct config *c = core->config;

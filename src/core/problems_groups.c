@@ -9,7 +9,8 @@
 
 #include <string.h>
 
-#define ASYNCHRONOUS_LAG span_s(300) /* acceptable lag, in addition to a configured delay */
+/* Lag that an asynchronous replica may have, in addition to its configured delay, before it is reported. */
+#define ASYNCHRONOUS_LAG span_s(300)
 
 static const struct problem_type group_failed = {
         .code = "group-failed",
@@ -129,8 +130,8 @@ static struct problem *raise_state(const struct core *core, int group, enum grou
                                                                                   : &group_not_running;
         struct problem *p;
 
-        /* A reason of this form already names the state. The part after the semicolon is advice, which the
-         * remedy replaces. */
+        /* A reason that begins with "failed on" already names the state, so the state is not repeated. Its
+         * text after the semicolon is advice, and is left out because the problem has its own remedy. */
         if (failed && strncmp(reason->text, "failed on ", strlen("failed on ")) == 0)
                 p = problem_raise(to, type, "%s has %.*s", to->group, (int)strcspn(reason->text, ";"),
                                   reason->text);
@@ -153,8 +154,8 @@ static struct problem *raise_state(const struct core *core, int group, enum grou
         return p;
 }
 
-/* Raises a problem for each node that should run the `everywhere` group but does not. Failure records are
- * reported separately. */
+/* Raises a problem for each node that should run the `everywhere` group but does not. Nodes on which the
+ * group has failed are left to examine_failure_records(). */
 static void examine_everywhere(const struct core *core, int group, const struct state_reason *overall,
                                const struct problem_sink *to)
 {
@@ -220,7 +221,9 @@ static void examine_asynchronous(const struct core *core, int group, const struc
 
         about.node = core->config->node[core->self].name;
         span delay = config_replica_on(config_copy(&core->config->group[group]), about.node).delay;
-        if (!own || !own->heard) /* The problem data-state-unknown covers this case. */
+        /* Without a report from the database, the lag is unknown. That is listed elsewhere as the problem
+         * data-state-unknown. */
+        if (!own || !own->heard)
                 return;
         if (own->is.lag == DATA_LAG_UNKNOWN)
                 problem_raise(&about, &replica_outdated,
@@ -239,7 +242,9 @@ static void examine_replicas(const struct core *core, int group, uint8_t primary
         const struct cluster_group *g = &core->settings->group[group];
         const struct copy_view *own = engine_copy(core->engine, group);
         uint64_t current = cluster_copies(core->brain, (uint8_t)group).current;
-        /* Some database servers can wait for only a limited number of replicas. */
+        /* Some database servers support at most `copies_max` synchronous replicas. Once that many exist, it
+         * is no problem that the remaining replicas are not synchronous. `current` also includes the
+         * primary. */
         bool complete = g->copies_max > 0 && __builtin_popcountll(current) > g->copies_max;
         struct problem_sink about = *to;
 
@@ -279,11 +284,13 @@ static void examine_state(const struct core *core, int group, const struct probl
         if (reason.code == CODE_IN_MAINTENANCE)
                 return; /* The group is not expected to run, and its maintenance is listed separately. */
         if (state == GROUP_UNKNOWN)
-                return; /* node-detached covers the group */
+                return; /* The problem node-detached covers the group. */
         if (g->everywhere)
                 examine_everywhere(core, group, &reason, to);
         else if (!cluster_has_lease(core->brain, to->now))
-                return; /* The problem no-quorum covers this, and the local state may be outdated. */
+                /* Without a lease, this node's view of the group may be outdated. The cause is already listed
+                 * as the problem no-quorum. */
+                return;
         else if (state != GROUP_STARTED)
                 raise_state(core, group, state, &reason, to);
         else if (g->copies && a)

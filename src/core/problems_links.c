@@ -7,15 +7,17 @@
 
 #include <string.h>
 
-/* Number of bytes by which a failover can enlarge the replicated state in a heartbeat. A group can gain a
- * former owner that might still run it, the source of a move, a failure record and a sealed epoch. A node can
- * gain its fencing state. */
+/* Estimate of how many bytes a failover can add to the encoded replicated state, for each group and for each
+ * node. The links are tested with packets that have room for this growth. A group's entry can gain a former
+ * owner that might still run it, the source node of a move, a failure record and a sealed (ended) epoch. A
+ * node's entry can gain its fencing state. */
 #define GROWTH_PER_GROUP 51
 #define GROWTH_PER_NODE  14
 
-#define SAMPLE_EVERY        span_ms(900)
-#define RECENT_SAMPLES      ((1ULL << 40) - 1)
-#define INTERRUPTIONS_LIMIT 5 /* within RECENT_SAMPLES */
+#define SAMPLE_EVERY   span_ms(900)
+#define RECENT_SAMPLES ((1ULL << 40) - 1)
+/* A link is reported as unstable if it was interrupted this often in the last 40 samples (RECENT_SAMPLES). */
+#define INTERRUPTIONS_LIMIT 5
 
 static const struct problem_type link_down = {
         .code = "link-down",
@@ -70,14 +72,14 @@ static const struct problem_type link_cluster_mismatch = {
                 "use the same cluster name on all nodes, and restart havend on each node where the name changed",
 };
 
-/* The recent samples of each link to each node, with the newest in bit 0. A bit is set if the link was not
- * up. */
+/* For each other node and each link, the recent samples of the link's state, one per bit, with the newest in
+ * bit 0. A bit is set if the link was not up. */
 static uint64_t history[NODES_MAX][LINKS_MAX];
 static instant next_sample;
 
-/* Returns the most bytes that a heartbeat must be able to carry in addition to its usual contents. The
- * replicated state and the other attached data are each sent again if they are lost, so a link need not carry
- * both in one packet. */
+/* Returns how many bytes a link must be able to carry in addition to an ordinary heartbeat. A heartbeat can
+ * also contain the replicated state and one extra message (a post). The result is the larger of the two sizes
+ * and not their sum, because each is sent again if it is lost, and can then arrive without the other. */
 static size_t largest_addition(const struct core *core)
 {
         /* Static because it is large; only the event loop uses it. */
@@ -129,7 +131,8 @@ static void examine_link(const struct core *core, int node, int link, enum link_
                          const struct problem_sink *to)
 {
         size_t dropped = transport_dropped_size(core->transport, node, link);
-        /* Only network links are tested, because serial lines and disks are inherently slow. */
+        /* Only a network link can be reported as unstable. Serial lines and disks are inherently slow, so
+         * their heartbeats are often late. */
         bool unstable = config_link_ip(core->config, link, node) &&
                         interruptions(history[node][link]) >= INTERRUPTIONS_LIMIT;
         char here[PROBLEM_OBJECT_SIZE], there[PROBLEM_OBJECT_SIZE];
@@ -154,14 +157,16 @@ static void examine_link(const struct core *core, int node, int link, enum link_
                               here, there);
 }
 
-/* Returns whether this node has its address on the link, or needs none. */
+/* Raises a problem, and returns false, if no interface of this node has the address that the link is
+ * configured with. Returns true if the address exists or the link needs none. */
 static bool examine_own_address(const struct core *core, int link, const struct problem_sink *to)
 {
         const struct ip *own = config_link_ip(core->config, link, core->self);
         char device[TAKEOVER_NAME], address[IP_TEXT];
         bool carrier;
 
-        /* The whole loopback network is local, although its addresses are not assigned individually. */
+        /* A loopback address always counts as present. The whole loopback network is local, although its
+         * addresses are not assigned individually. */
         if (!own || ip_is_loopback(own) || takeover_interface_of(core->takeover, own, device, &carrier))
                 return true;
         problem_raise(to, &link_address_missing, "no interface of %s has its heartbeat address %s", to->node,
@@ -189,8 +194,8 @@ static void examine_rejections(const struct core *core, int node, const struct p
                               to->node, about.node);
 }
 
-/* Returns a mask of the other nodes that are online. For an offline node, only rejected heartbeats are
- * reported, and not the individual links. */
+/* Returns a bit mask of the other nodes that are online; the caller examines only the links to those. For
+ * each offline node, raises a problem if its heartbeats arrive but are rejected. */
 static uint32_t examine_nodes(const struct core *core, const struct problem_sink *to)
 {
         uint32_t online = 0;

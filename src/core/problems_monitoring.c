@@ -16,14 +16,15 @@ static const struct problem_type watch_unknown = {
         .remedy = "repair the check, or acknowledge the failure with 'haven ack'",
 };
 
-/* The hosts on which one service of a watch is in a given failure state. */
+/* Summarizes the hosts on which one watched service is failing: their number, and the one that has been
+ * failing longest. */
 struct failures {
         const struct watched *oldest;
         int count;
 };
 
-/* Returns whether the failure is not listed, because an operator has suppressed it or because it results from
- * a failed dependency. */
+/* Returns whether the failure must be left out of the list of problems. That is the case if an operator has
+ * acknowledged, silenced or disabled it, or if it results from a failed dependency. */
 static bool is_suppressed(const struct watching *w, const struct watched *t, instant now)
 {
         return t->blocked || watches_marked(w->watches, t, MARK_ACKNOWLEDGED, now) ||
@@ -51,8 +52,9 @@ static void raise_failures(const struct watching *w, const struct failures *f, c
                            down ? "service" : "check", c->name, c->service[t->service].name);
 }
 
-/* Raises one problem for each service that has hosts in `state`. Only the node that runs a watch has current
- * results. The hosts of a service are adjacent in the list. */
+/* Raises one problem for each watched service that is in `state` on at least one host. Watches that run on
+ * another node are skipped, because only that node has current results. The loop relies on the hosts of a
+ * service being adjacent in the list. */
 static void raise_watches(const struct watching *w, enum watched_state state, const struct problem_sink *to)
 {
         struct failures f = {0};

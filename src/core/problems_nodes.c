@@ -81,7 +81,8 @@ static void raise_offline(const struct core *core, int node, struct state_reason
                 problem_set_remedy(p, "%s", advice + strlen("; "));
                 return;
         }
-        /* The reason's own text contains a duration, which would change the report every second. */
+        /* For an unreachable node, use a fixed text. The reason's own text contains a duration, so the
+         * problem would change, and be sent to the other nodes again, every second. */
         const char *cause =
                 reason->code == CODE_NODE_UNREACHABLE ? "no heartbeats arrive from it" : reason->text;
         struct problem *p = problem_raise(to, &node_offline, "%s is offline: %.*s", to->node,
@@ -125,7 +126,8 @@ static void raise_detached(bool online, const struct problem_sink *to)
                         to->node, to->node, to->node);
 }
 
-/* The advice at the end of the reason's text is left out, because the remedy replaces it. */
+/* Raises the problem that an online node has no vote. The reason's text is cut at the semicolon, because the
+ * rest is advice and the problem has its own remedy. */
 static void raise_cannot_vote(const struct state_reason *reason, const struct problem_sink *to)
 {
         struct problem *p = problem_raise(to, &node_cannot_vote, "%s: %.*s", to->node,
@@ -147,7 +149,8 @@ static void raise_cannot_vote(const struct state_reason *reason, const struct pr
                         to->node);
 }
 
-/* Sets a specific remedy if a node cannot save its state. Such a node has no vote, although it is online. */
+/* Replaces the remedy of a quorum problem if a vote is missing because some node cannot write its state file.
+ * That node is online, so the default advice to start offline nodes would be misleading. */
 static void set_quorum_remedy(struct problem *p, const struct survival *s)
 {
         if (s->forgetful)
@@ -205,7 +208,8 @@ static void examine_own_checks(const struct core *core, const struct problem_sin
         }
 }
 
-/* `to` names the cluster. `online` is the number of online nodes, including this one. */
+/* Raises a problem if the quorum is lost or has no spare vote, or if this node has no lease. `to` is set up
+ * for problems of the whole cluster. `online` is the number of online nodes, including this one. */
 static void examine_quorum(const struct core *core, int online, const struct problem_sink *to)
 {
         const char *self = core->config->node[core->self].name;
@@ -217,7 +221,8 @@ static void examine_quorum(const struct core *core, int online, const struct pro
         own.node = self;
         survival_text(&s, text, sizeof(text));
         if (cluster_has_lease(core->brain, to->now)) {
-                /* It is not worth reporting that the last online node has no spare vote. */
+                /* Report a quorum without a spare vote only if several nodes are online. With a single node
+                 * left, that fact is obvious. */
                 if (code != CODE_QUORUM_REDUNDANT && online > 1)
                         set_quorum_remedy(problem_raise(to, &quorum_at_risk, "%s", text), &s);
         } else if (code == CODE_NO_QUORUM || code == CODE_QUORUM_READ_ONLY) {

@@ -8,9 +8,10 @@
 
 #include <stdio.h>
 
-/* Returns whether the local replica's lag is within the group's limit. To prevent flapping, a replica that
- * has exceeded the limit must get halfway from the limit to its minimum lag. That minimum is the configured
- * delay, or zero. */
+/* Returns whether the local replica of the group `read` lags by no more than the `lag` setting of `g`. If the
+ * replica was over the limit before (`was_far`), a stricter limit applies, to prevent flapping. The stricter
+ * limit is halfway between `lag` and the lowest possible lag, which is the replica's configured delay, or
+ * zero. */
 static bool is_near(const struct core *core, const struct config_group *g, int read, const struct data_is *is,
                     bool was_far)
 {
@@ -34,7 +35,8 @@ static void look(struct core *core, int group)
                 core_health_read(core, group, READS_WELL,
                                  "the group is no longer configured to read from a database replica");
         } else if (!v || !v->heard) {
-                /* A restarted haven-core keeps a running group until the database has reported its state. */
+                /* The database has not reported its state yet, so this node is not eligible. An exception is
+                 * a group that already runs here, because a restart of haven-core must not stop it. */
                 if (!cluster_holds(core->brain, g->id))
                         core_health_read(
                                 core, group, READS_NOT,

@@ -76,8 +76,9 @@ static bool keeps_what_runs(struct core *core, const struct config *fresh, FILE 
         return keeps;
 }
 
-/* Returns false, and prints the reason, if a running group gains a mirror whose directory does not exist. The
- * group would then be unable to start on any node. */
+/* Returns false, and prints the reason, if the new configuration adds a mirror to a group that runs here, and
+ * the mirror's directory does not exist. Such a reload is refused because it could leave the group unable to
+ * start on any node. */
 static bool has_directories(const struct core *core, const struct fresh *fresh, FILE *to)
 {
         bool has = true;
@@ -150,8 +151,9 @@ struct config *core_put_in_place(struct core *core, struct config *fresh, const 
                         "reload: cannot start haven-checker, so no health checks run on this node; check that haven-checker is installed, and reload again");
         int error = engine_reload(core->engine, fresh);
         if (error) {
-                /* Some resources already use the new configuration, so there is no way back. The next
-                 * haven-core reads the new file at startup and adopts the running resources. */
+                /* Some resources already use the new configuration, so the reload cannot be undone. Abort
+                 * instead: the supervisor starts a new haven-core, which reads the new file and adopts the
+                 * running resources. */
                 log_error(
                         "reload: could not update all resources (%s); restarting the haven-core process to apply the new configuration",
                         strerror(-error));
@@ -250,7 +252,8 @@ static bool nodes_may_change(struct core *core, const struct config *fresh, span
         return may;
 }
 
-/* Applies a change of the node list by restarting haven-core. The result is as for replace(). */
+/* Applies a change of the node list by restarting haven-core; with r->check, only tests whether that is
+ * possible. Returns a short summary for the response, or NULL if the change is rejected. */
 static const char *change_nodes(struct core *core, const struct config *fresh, span confirm,
                                 const struct report *r)
 {
@@ -265,8 +268,9 @@ static const char *change_nodes(struct core *core, const struct config *fresh, s
         return "reloaded; the new list of nodes takes effect when all voting nodes have reloaded this file";
 }
 
-/* Returns whether this node stays connected to `node` while only one of the two uses the new configuration.
- * Also true if the node is offline. */
+/* Returns whether a working link to `node` is the same in the current configuration and in `fresh`. The nodes
+ * reload one after the other, and need such a link to stay connected in between. Also returns true if `node`
+ * is offline, because there is then no connection to lose. */
 static bool is_heard_meanwhile(const struct core *core, const struct config *fresh, int node)
 {
         instant now = instant_now();
@@ -283,8 +287,9 @@ static bool is_heard_meanwhile(const struct core *core, const struct config *fre
         return false;
 }
 
-/* Applies a change of the heartbeat links by restarting haven-core, which then opens the new links. The
- * result is as for replace(). */
+/* Applies a change of the heartbeat links by restarting haven-core, which then opens the new links; with
+ * r->check, only tests whether that is possible. Returns a short summary for the response, or NULL if the
+ * change is rejected. */
 static const char *change_links(struct core *core, const struct config *fresh, span confirm,
                                 const struct report *r)
 {
@@ -349,8 +354,8 @@ static bool change_keys(struct core *core, const struct keyring *keys, FILE *to)
         return true;
 }
 
-/* Returns whether the new keys would disconnect an online node. With a weak arbiter, both nodes would then
- * become the leader. */
+/* Returns whether `node` is online and encrypts with a key that is not in `keys`. Switching to these keys
+ * would disconnect the node, and with a weak arbiter, both sides would then elect their own leader. */
 static bool is_left_behind(const struct core *core, int node, const struct keyring *keys)
 {
         char text[NOTE_TEXT];
@@ -467,9 +472,9 @@ static void on_later(uv_timer_t *timer)
                 read_first(reload);
 }
 
-/* Returns true if the file will be read again after three heartbeat intervals, because the new keys seem to
- * disconnect a node. That node may have just changed its keys without having sent a packet with the new key
- * yet. */
+/* If the new keys seem to disconnect a node, postpones the reload once by three heartbeat intervals and
+ * returns true. The file is then read again. The delay helps if that node has just switched to a new key, but
+ * has not sent a packet with it yet. */
 static bool put_off(struct reload *reload, const struct fresh *fresh)
 {
         const struct core *core = reload->core;
@@ -541,8 +546,9 @@ static void on_read(void *user, struct fresh *fresh)
                 return;
         struct waiting *w = reload->first;
         reload->first = w->next;
-        /* Sending the response can enqueue the next request immediately. If the queue was empty, that request
-         * starts its own read. */
+        /* Note now whether another request is waiting. Sending the response can make the client's next
+         * request arrive at once. If the queue is empty, enqueue() starts the read for that request, and it
+         * must not be started again below. */
         bool more = reload->first != NULL;
         if (w->check)
                 answer_check(reload->core, w, fresh);

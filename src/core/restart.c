@@ -108,8 +108,9 @@ static void on_late(uv_timer_t *timer)
         uv_process_kill(&r->process, SIGKILL);
 }
 
-/* Passes the running groups to the trial. If one of them has been removed from the configuration file, the
- * new haven-core could not stop it. */
+/* Passes the names of the groups that run on this node to the trial, in an environment variable. A "*" marks
+ * a group that runs everywhere. The trial checks that the configuration file still defines these groups,
+ * because the new haven-core could not otherwise stop them. */
 static void tell_held(const struct core *core)
 {
         char held[GROUPS_MAX * (NAME_SIZE + 2)];
@@ -133,8 +134,9 @@ static void tell_copies(const struct core *core)
         free(names);
 }
 
-/* Tells the trial if the new haven-core would need the arbiter's vote. The arbiter may be able to renew the
- * current lease, and yet be unable to vote in the election that follows the restart. */
+/* Tells the trial, through an environment variable, if this node has a quorum only with the arbiter's vote.
+ * The trial then tests the arbiter. A working lease is not proof enough: the arbiter may be able to renew it,
+ * and yet be unable to vote in the election that follows the restart. */
 static void tell_alone(const struct core *core)
 {
         instant now = instant_now();
@@ -191,8 +193,9 @@ void core_restart(struct core *core, struct api_reply *reply)
         uv_read_start((uv_stream_t *)&r->words, on_room, on_words);
 }
 
-/* Returns whether the group's ldirectord files are valid, and prints the reason if not. The new haven-core
- * knows only their current contents, so an invalid file would make it empty a working table. */
+/* Returns whether the ldirectord configuration files of the group's directors are valid, and prints the
+ * reason if not. The running haven-core keeps the last valid contents of such a file, but a new one has only
+ * the file itself. With an invalid file, it would empty a load balancing table that is working. */
 static bool has_plans(const struct config_group *g)
 {
         struct plan plan;
@@ -247,8 +250,8 @@ static bool goes_on_with_all(const struct core *core)
         return all;
 }
 
-/* Returns false, and prints the reason, if the new haven-core would need etcd's vote and could not get it. It
- * would not be elected, and the groups on this node would stop. */
+/* Returns false, and prints the reason, if the new haven-core would need etcd's vote and could not get it.
+ * Without that vote it would not be elected leader, and the groups on this node would stop. */
 static bool has_a_vote(struct core *core)
 {
         char why[ETCD_TEXT];
@@ -262,9 +265,9 @@ static bool has_a_vote(struct core *core)
         return false;
 }
 
-/* Returns whether the state directory and the event journal are writable, and prints the reason if not.
- * haven-core does not start unless it can open the journal, and has no vote until it has saved its state. A
- * full disk prevents neither. */
+/* Returns whether the state directory and the event journal are writable, and prints the reason if not. A new
+ * haven-core does not start unless it can open the journal, and has no vote until it has saved its state.
+ * Free space is not tested, because both steps also succeed on a full disk. */
 static bool can_write_state(const char *directory)
 {
         char path[PATH_SIZE];

@@ -13,7 +13,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* The move is retried, because a command that exits at the same time removes the empty parent cgroup. */
+/* Number of attempts to move a process. An attempt can fail because another command exits at the same moment
+ * and removes the empty parent cgroup. */
 #define ATTEMPTS 3
 
 struct run_cgroup_move {
@@ -23,8 +24,8 @@ struct run_cgroup_move {
         int error;
 };
 
-/* Builds the path of the cgroup that all moved processes of a group or lock share. Clients that create their
- * own cgroup put it next to this one, and name it after their PID. */
+/* Builds the path of the cgroup into which havend moves all processes of the group or lock `name`. A
+ * privileged client does not use it, and creates a sibling cgroup that is named after its PID instead. */
 static void make_path(const char *root, const char *name, char path[static CGROUP_PATH])
 {
         runs_cgroup(root, name, path);
@@ -83,8 +84,8 @@ int run_cgroup_move(const struct run_cgroup_request *request, struct run_cgroup_
 {
         if (!request->root[0])
                 return -EOPNOTSUPP;
-        /* The process is not visible in this PID namespace. Writing 0 to cgroup.procs would move haven-core
-         * itself. */
+        /* The PID is 0 if the client is not visible in this PID namespace. Refuse it, because writing 0 to
+         * cgroup.procs would move haven-core itself. */
         if (request->pid <= 0)
                 return -ESRCH;
         struct run_cgroup_move *m = calloc(1, sizeof(*m));

@@ -13,7 +13,8 @@ struct run_cgroup_request {
         const char *name; /* name of the group, or of the lock with LOCK_MARK */
         pid_t pid;
         uid_t uid; /* the process must belong to this user */
-        /* Called in the event loop with 0 or a negative errno. The move is freed afterwards. */
+        /* Called in the event loop when the move has ended, with 0 or a negative errno. The struct
+         * run_cgroup_move is freed afterwards. */
         void (*on_done)(void *user, int error);
         void *user;
 };
@@ -23,5 +24,6 @@ struct run_cgroup_request {
 int run_cgroup_move(const struct run_cgroup_request *request, struct run_cgroup_move **ret_move);
 /* Abandons and frees the move. `on_done` will not be called. */
 void run_cgroup_cancel(struct run_cgroup_move *move);
-/* Removes the cgroup if it is empty. */
+/* Removes the cgroup into which run_cgroup_move() puts the processes of the group or lock `name`, if that
+ * cgroup is empty. */
 void run_cgroup_remove(const char *root, const char *name);

@@ -21,10 +21,14 @@
 struct runs {
         struct core *core;
         uv_timer_t timer;
-        int fd;     /* -1 if the file could not be opened */
-        int before; /* a deleted file that may still have locks, or -1 */
+        int fd; /* -1 if the file could not be opened */
+        /* the previous file after it was deleted, kept open because commands may still have locks on it;
+         * otherwise -1 */
+        int before;
         size_t count;
-        uint32_t stopping[GROUPS_MAX]; /* IDs of the waiting groups; a reload can change indices */
+        /* IDs of the groups whose stop is waiting for commands; IDs are used because a reload can change
+         * indices */
+        uint32_t stopping[GROUPS_MAX];
 };
 
 static int open_file(const struct core *core)

@@ -1,8 +1,8 @@
-/* Tracks when each group was started on this node. A server that has just been started and is not listening
- * yet must not count as failed.
+/* Tracks when each group was started on this node. The health checks need this, because a server that has
+ * just been started and is not listening yet must not count as failed.
  *
- * The times are saved in the run directory for the next haven-core under the same supervisor. A restart of
- * haven-core therefore does not cause a restart of a service that is still starting up. */
+ * The times are also saved in the run directory, where a restarted haven-core reads them. Without them, the
+ * new process would regard a service that is still starting up as failed, and restart it. */
 #include "core/core.h"
 
 #include "base/file.h"
@@ -72,8 +72,9 @@ void core_started_renumber(struct core *core, const struct config *old)
                                 core->started[g] = before[was];
 }
 
-/* Returns how long a group that has just started may take to begin listening. For example, a systemd unit
- * with Type=simple is active before it listens. */
+/* Returns how long a group that has just started may take to begin listening, which is the longest start
+ * timeout of the programs that it runs. A program can be reported as started before it listens; an example is
+ * a systemd unit with Type=simple. */
 static span time_to_listen(const struct config_group *g)
 {
         span most = SPAN_ZERO;

@@ -12,7 +12,8 @@
 /* Retry interval. A full disk usually stays full for a while, so faster retries would be wasted. */
 #define SAVE_RETRY_MS 1000
 #define SAVE_SLOW_MS  10000 /* a write that takes longer is reported as failed */
-#define SAVE_AGAIN_MS 45000 /* rewrite an unchanged state, to detect a failure within a minute */
+/* An unchanged state is written again after this time, so that a failing disk is noticed within a minute. */
+#define SAVE_AGAIN_MS 45000
 
 static void tell_failure(struct core *core, int error)
 {
@@ -77,10 +78,12 @@ void core_save(struct core *core)
         uv_timer_start(&core->save_timer, on_save_timer, SAVE_SLOW_MS, 0);
 }
 
-/* Discards the nodes and assignments of a saved state whose node indices may refer to different nodes under
- * the current configuration. Such a change requires that all nodes are stopped, and each node stops its
- * leftover resources at startup, so no group has an owner. The version is kept, so that future versions are
- * newer than any that was committed before. */
+/* Discards the nodes and the group assignments of a saved state. The caller does this when the node list has
+ * changed, so that the saved node indices may refer to different nodes.
+ *
+ * This is safe because such a change requires stopping all nodes, and each node stops its leftover resources
+ * at startup. No group can therefore have an owner. The version number of the state is kept, so that future
+ * versions are newer than any that was committed before. */
 static void forget_assignments(const struct core *core, struct document *d)
 {
         if (d->version.n)
@@ -122,15 +125,18 @@ void core_load(struct core *core, struct cluster_start *ret_start)
                 return;
         }
         if (core->inherited.ledger->boot == 0)
-                return; /* The supervisor has no boot count, and has already logged that. */
+                /* The supervisor could not count this start of havend, and has already logged that. Without
+                 * the count, the node starts without a vote. */
+                return;
         ret_start->state_valid = s.valid;
         to->term = s.term;
         to->voted_for = s.voted_for;
         to->committed = s.committed;
         to->told = s.told;
         to->document = s.document;
-        /* Early releases did not store the members in the replicated state, and numbered the nodes according
-         * to the configuration file. */
+        /* Early releases did not store the members in the replicated state (`voters` is 0), and numbered the
+         * nodes according to the configuration file. The indices in such a state are meaningless if the node
+         * list has changed since. */
         if (s.document.members != core->config->members_digest && s.document.voters == 0)
                 forget_assignments(core, &to->document);
 }

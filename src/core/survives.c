@@ -21,9 +21,11 @@ static const struct problem_type no_failover = {
 
 struct forecast {
         struct view_survival survival;
-        uint8_t active;     /* the active node; NODE_NONE unless the group runs on a single node */
-        bool has_problem;   /* another problem already names the reason */
-        const char *remedy; /* NULL: use the default remedy */
+        uint8_t active; /* the active node; NODE_NONE unless the group runs on a single node */
+        /* The reason is already listed as another problem, so no-failover is not raised in addition. */
+        bool has_problem;
+        /* advice for the operator; if NULL, the general advice for no-failover is shown */
+        const char *remedy;
 };
 
 static void conclude(struct forecast *f, int answer, bool has_problem, const char *format, ...)
@@ -47,7 +49,8 @@ static bool has_prefix(const char *text, const char *prefix)
         return strncmp(text, prefix, strlen(prefix)) == 0;
 }
 
-/* Returns whether the problem concerns the node, and either all groups or one of `groups`. */
+/* Returns whether the problem is about `node`, and applies to at least one of the groups in the bit mask
+ * `groups`. A problem that names no group applies to all groups. */
 static bool concerns(const struct core *core, const struct problem *p, const char *node, uint64_t groups)
 {
         if (strcmp(p->node, node) != 0)
@@ -81,9 +84,12 @@ static bool prevents_failover(const struct core *core, const struct problem *p, 
                 return true;
         if (p->severity == SEVERITY_WARNING)
                 return false;
-        if (strcmp(p->code, "mirror-replica-ineligible") == 0) /* A switchover may still work. */
+        /* This problem prevents a failover. It does not disqualify the node, because a switchover may still
+         * work. */
+        if (strcmp(p->code, "mirror-replica-ineligible") == 0)
                 return concerns(core, p, target, to->unit);
-        /* This affects every node, but a switchover still works. */
+        /* An address conflict prevents a failover to any node, so the problem names no node. A switchover
+         * still works. */
         if (strcmp(p->code, "address-conflict") == 0)
                 return concerns(core, p, "", to->unit);
         if (has_prefix(p->object, "arbiter "))
@@ -159,7 +165,8 @@ static bool has_next_replica(const struct core *core, int group, uint8_t active,
         return false;
 }
 
-/* Predicts the failover of one group. `to` is the group's placement without its active node. */
+/* Predicts whether the group would fail over if its active node failed, and stores the result in `f`. `to`
+ * says where the group would be placed without that node. */
 static void forecast_group(const struct core *core, int group, const struct placement *to, instant now,
                            struct forecast *f)
 {
@@ -215,8 +222,8 @@ static void forecast_everywhere(const struct core *core, int group, instant now,
                 conclude(f, SURVIVES_NO, true, "the group currently runs on one node only");
 }
 
-/* Propagates failures along dependencies. A group cannot start again if a group that it depends on runs on
- * the same node and cannot fail over. */
+/* Corrects the forecasts for dependencies (setting `after`). If a group depends on another group that runs on
+ * the same node and cannot fail over, the dependent group cannot fail over either. */
 static void apply_dependencies(const struct core *core, struct forecast f[static GROUPS_MAX])
 {
         for (bool changed = true; changed;) {

@@ -28,8 +28,9 @@ static struct taken *find(const struct core *core, uint32_t id)
         return NULL;
 }
 
-/* Returns the group's entry, or NULL if there is no room for it. The current assignment of a new entry is not
- * counted as a takeover, because the previous owner is unknown. */
+/* Returns the group's entry, and creates it if necessary. Returns NULL if there is no room for it. A new
+ * entry starts with the current assignment, which is not counted as a takeover because the previous owner is
+ * unknown. */
 static struct taken *find_or_add(struct core *core, const struct assignment *a)
 {
         struct taken *g = find(core, a->group);

@@ -38,9 +38,11 @@ static void ledger_write(struct core *core)
         }
 }
 
-/* Passes a new lease expiry to the supervisor, the eBPF lease filter and the engine. The filter has one
- * deadline for all addresses. If the previous lease has expired, addresses that are still being released must
- * therefore be blocked permanently before that deadline is extended. */
+/* Passes a new expiry time of the lease to the supervisor, the eBPF lease filter and the engine.
+ *
+ * The filter has a single deadline for all addresses, so extending it unblocks all of them. That must not
+ * happen to the addresses of a group that was lost when the previous lease expired, and that is still being
+ * stopped. Such addresses are therefore blocked permanently first. */
 static void lease_pass_on(struct core *core)
 {
         struct ledger *l = core->inherited.ledger;
@@ -65,10 +67,12 @@ static bool group_named(const struct core *core, uint32_t group)
         return false;
 }
 
-/* Frees the shared memory entry of a group that is no longer configured, and returns whether the entry is
- * free. haven-core cannot stop such a group, so the entry is freed only after the supervisor has removed the
- * addresses and killed the processes. A group with exclusive data stays held, because its resources may run
- * outside haven's cgroup. */
+/* Tries to free the shared memory entry of a group that is no longer configured, and returns whether the
+ * entry is free.
+ *
+ * haven-core cannot stop a group whose definition it lacks. The entry is therefore freed only after the lease
+ * has expired, and the supervisor has removed the addresses and killed the processes. The entry of a group
+ * with `exclusive = data` is not freed even then, because its resources may run outside haven's cgroup. */
 static bool let_go(struct core *core, size_t i)
 {
         struct ledger *l = core->inherited.ledger;
@@ -112,7 +116,9 @@ static void ledger_read(struct core *core, struct cluster_promise *ret_promise)
         }
 }
 
-/* Lets the resources prepare in advance for each group that this node might have to start at any time. */
+/* Tells the engine, for each group, whether this node might have to take the group over, so that its
+ * resources can prepare in advance. That is the case if the group is meant to run and this node is not in
+ * standby. */
 static void get_ready(struct core *core)
 {
         const struct document *d = cluster_document(core->brain);
@@ -146,8 +152,8 @@ static void end(void *user)
         uv_stop(core->loop);
 }
 
-/* Stops the database replicas cleanly, and then exits. They keep running until this last step of the
- * shutdown. */
+/* Stops the local database replicas cleanly, and then exits. Replicas keep running after this node's groups
+ * have stopped, so this is the last step of a shutdown. */
 static void withdraw(struct core *core)
 {
         if (!engine_withdraw(core->engine, end, core))
@@ -290,8 +296,8 @@ void core_begin(struct core *core)
         core->founds = start.state_valid && start.state.document.version.n == 0;
         start.first_core = l->core == 1;
         ledger_read(core, &start.promise);
-        /* Set the lease before anything is adopted. Resources that the previous haven-core left in the kernel
-         * must not outlive its lease. */
+        /* Pass the inherited lease to the engine before any group is adopted. Resources that the previous
+         * haven-core left in the kernel must not stay active beyond the end of that lease. */
         engine_lease(core->engine, start.promise.lease_end);
         start.now = instant_now();
         core->turning = true;

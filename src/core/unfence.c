@@ -17,7 +17,9 @@
 struct core_unfence {
         struct unfencer *unfencer;
         bool has_access, excluded; /* as last reported to the cluster state machine */
-        instant waiting_since;     /* start of the wait for access, with quorum; INSTANT_NEVER: not waiting */
+        /* Since when this node has had a quorum but no access to the storage. INSTANT_NEVER if that is not
+         * the case. */
+        instant waiting_since;
 };
 
 static bool has_exclusive_data(const struct config_group *g)
@@ -65,8 +67,9 @@ void core_unfence_close(struct core *core)
 
 /* --- Conditions for unfencing --- */
 
-/* Returns whether the group may use the fenced storage. A group that is no longer configured may have had
- * exclusive data. */
+/* Returns whether the group of entry `t` might use the fenced storage, which is true for groups with
+ * `exclusive = data`. A group that is no longer configured is assumed to use it, because its settings are
+ * unknown. A cluster lock never does. */
 static bool may_use_storage(const struct config *c, const struct cluster_tenure *t)
 {
         for (size_t i = 0; i < c->group_count; i++)
@@ -75,8 +78,9 @@ static bool may_use_storage(const struct config *c, const struct cluster_tenure 
         return !t->lock[0];
 }
 
-/* Returns how this node uses the fenced storage. When havend starts, every group counts as stopping until the
- * resources of the previous run are known to be gone. */
+/* Returns whether groups on this node are using the fenced storage, are still stopping, or are not using it.
+ * When havend starts, every group counts as stopping until the resources of the previous run are known to be
+ * gone. */
 static enum unfencer_use storage_use(const struct core *core)
 {
         const struct cluster_promise *p = cluster_promise(core->brain);
@@ -105,8 +109,9 @@ static bool has_other_config(const struct core *core, uint8_t node)
         return is_online_peer(core, node) && cluster_config_differs(core->brain, node);
 }
 
-/* Returns whether unfencing this node could lock out the active node. The first registration reserves the
- * disk, so an active node whose configuration has no unfencing would lose its access. */
+/* Returns whether unfencing this node could lock out a node that runs a group with `exclusive = data`. The
+ * first node that registers with a disk also reserves it, which blocks the writes of all unregistered nodes.
+ * An active node with a different configuration might not use unfencing, and would then lose its access. */
 static bool may_lock_out_owner(const struct core *core)
 {
         for (size_t i = 0; i < core->config->group_count; i++) {
@@ -179,8 +184,8 @@ void core_unfence_turn(struct core *core)
         report_access(core);
 }
 
-/* An exclusion must be reported again, because the state machine assumes that the node is eligible for a
- * newly added group. */
+/* If this node lacks access to the storage, that is reported again after a reload, because the state machine
+ * assumes that the node is eligible for any group that the reload has added. */
 void core_unfence_reload(struct core *core)
 {
         core_unfence_turn(core);
@@ -188,8 +193,9 @@ void core_unfence_reload(struct core *core)
                 report_eligibility(core);
 }
 
-/* A switchover must not stop the group on its owner if this node has been fenced since its last status query.
- * A failover does not wait for the query. */
+/* This node might have been fenced since its last status query. Until the new query has confirmed the access,
+ * the state machine is told that there is none, so that a switchover does not stop the group on its owner too
+ * early. In a failover the owner is offline, and no query is made. */
 void core_unfence_verify(struct core *core, int group)
 {
         const struct config_group *g = &core->config->group[group];
@@ -206,8 +212,9 @@ bool core_unfence_excludes(const struct core *core, int group)
         return core->unfence && core->unfence->excluded && needs_access(core, &core->config->group[group]);
 }
 
-/* With a weak arbiter, a node that survives its fencing keeps its quorum and its groups. Validation rejects
- * such a configuration, but the arbiter is also weak while two voters wait for a third node to join. */
+/* Fencing is restricted only while the arbiter is weak. A node whose storage access is cut keeps running, and
+ * with a weak arbiter it would also keep its quorum and its groups. Validation rejects such a configuration,
+ * but the situation still arises temporarily, while two voting nodes wait for a third one to join. */
 const char *core_unfence_forbids_fencing(const struct core *core, int node)
 {
         if (cluster_arbiter(core->brain) != CLUSTER_ARBITER_WEAK)
@@ -226,7 +233,8 @@ void core_unfence_problems(struct core *core, const struct problem_sink *to)
 
 /* --- Reloads --- */
 
-/* Returns whether a node that exists in both configurations has to be unfenced again with the device. */
+/* Returns whether the device `f` of the new configuration requires an existing node to be unfenced again.
+ * That is the case if the old configuration has no device with the same unfencing settings for that node. */
 static bool is_new(const struct config *old, const struct config *fresh, const struct config_fence *f)
 {
         for (size_t i = 0; f->unfence && i < f->node_count; i++) {

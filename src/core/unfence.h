@@ -1,5 +1,6 @@
-/* Unfencing in haven-core (docs/rules.md, rule 38). A group with exclusive data starts only on a node that
- * has access to the storage that its fence devices protect. */
+/* Unfencing in haven-core (docs/rules.md, rule 38). Some fence devices cut a node's access to shared storage
+ * instead of its power. Unfencing is the step that gives a node this access. A group with `exclusive = data`
+ * starts only on a node that has been unfenced. */
 #pragma once
 
 #include "core/core.h"
@@ -11,8 +12,8 @@ void core_unfence_close(struct core *core);
 void core_unfence_turn(struct core *core);
 void core_unfence_reload(struct core *core);
 void core_unfence_problems(struct core *core, const struct problem_sink *to);
-/* Queries this node's access again before a switchover. Called when this node prepares to receive the
- * group. */
+/* Asks the fence devices again whether this node still has access to the storage. Called when this node
+ * prepares to receive the group in a switchover. */
 void core_unfence_verify(struct core *core, int group);
 /* Returns whether the group must run elsewhere, because this node has no access to the storage. */
 bool core_unfence_excludes(const struct core *core, int group);

@@ -56,8 +56,8 @@ static void view_power(struct core *core, int node, struct view_node *v)
                          duration_readable(span_s((watchdog.us + 999999) / 1000000), time));
 }
 
-/* Describes a heartbeat address of this node that no interface has. Until the address is assigned, other
- * nodes receive nothing from this node on that link. */
+/* If no interface has one of this node's heartbeat addresses, writes a message about it to `text`. Otherwise
+ * leaves `text` unchanged. Other nodes receive nothing from this node on a link whose address is missing. */
 static void own_address_text(const struct core *core, char *text, size_t size)
 {
         char device[TAKEOVER_NAME], address[IP_TEXT];
@@ -387,7 +387,7 @@ static void view_timing(struct core *core, struct view *v)
                         "have reloaded the file",
                         duration_exact(t.heartbeat, h), duration_exact(t.dead, d),
                         duration_exact(heartbeat, file_h), duration_exact(dead, file_d));
-        else /* This string appears only in the JSON output, where scripts compare it. */
+        else /* Do not reword this string. It appears only in the JSON output, where scripts compare it. */
                 text_format(v->timing, sizeof(v->timing), "heartbeat %s, dead %s",
                             span_format(t.heartbeat, h), span_format(t.dead, d));
 }

@@ -20,9 +20,12 @@
 #define TICK_MS     1000
 #define SOON_MS     5
 #define ALONE_AFTER span_s(10) /* After this long without a leader, a node delivers its alerts itself. */
-/* A new leader waits this long for the previous one to report which alerts it has delivered. */
-#define HANDOVER       span_s(1)
-#define HANDOVER_MOST  span_s(5) /* Maximum wait for the alert state of a node that does not send it. */
+/* A new leader waits at least this long before it delivers alerts, so that it can learn which ones the
+ * previous leader has delivered. */
+#define HANDOVER span_s(1)
+/* A new leader starts to deliver alerts after this time, even if the alert state of some online node has not
+ * arrived. */
+#define HANDOVER_MOST  span_s(5)
 #define COUNTED_EACH   span_s(60)
 #define BOARD_FILE_MAX (16 * 1024 * 1024)
 #define FILE_NAME      "watch"
@@ -73,9 +76,9 @@ static int compare_ids(const void *a, const void *b)
         return x->watched != y->watched ? (x->watched < y->watched ? -1 : 1) : x->check - y->check;
 }
 
-/* Builds the tables of check IDs and record keys. An ID is a hash of the names, so that a check's saved
- * result is found again after a reload or a restart of haven-core. A colliding check gets the next free
- * ID. */
+/* Builds the tables of check IDs and record keys. The ID of a check is a hash of the names of its watch,
+ * service, host and check. It thus stays the same after a reload or a restart of haven-core, so that the
+ * check's saved result is found again. If two hashes collide, one check gets the next free ID. */
 static int make_ids(struct watching *w)
 {
         const struct config *c = w->core->config;
@@ -150,8 +153,8 @@ static void put_record(struct watching *w, size_t i)
                         "watch: too many monitored services are down to report them all to the other nodes; run 'haven checks' on this node for the complete list");
 }
 
-/* Publishes the summary of a watch that runs on this node. Format: node text, up u16, down u16, unknown
- * u16. */
+/* Publishes how many services of a watch that runs on this node are in each state. The record consists of the
+ * node's name (text), and the counts for up, down and unknown (u16 each). */
 static void put_summary(struct watching *w, int watch)
 {
         const struct config_watch *c = &w->core->config->watch[watch];
@@ -161,7 +164,7 @@ static void put_summary(struct watching *w, int watch)
 
         for (size_t i = 0; i < watches_count(w->watches); i++)
                 if (watches_get(w->watches, i)->watch == watch)
-                        /* WATCHED_BLIND counts as unknown. */
+                        /* The modulo maps WATCHED_BLIND (cannot be checked) to WATCHED_UNKNOWN. */
                         count[watches_get(w->watches, i)->state % WATCHED_BLIND]++;
         writer_init(&out, bytes, sizeof(bytes));
         put_text(&out, w->core->config->node[w->core->self].name);
@@ -237,7 +240,8 @@ void watching_unmark(struct watching *w, enum watch_mark_kind kind, const char *
         soon(w);
 }
 
-/* Applies a mark from the replicated alert state. `ago` is the time since the record was written. */
+/* Applies a record that sets or removes a mark (an acknowledgment, a silence or a disabled check). `ago` is
+ * the time since the record was written. */
 static void learn_mark(struct watching *w, const struct board_record *r, span ago)
 {
         struct watch_time time = watching_time();
@@ -266,8 +270,8 @@ static void learn_target(struct watching *w, const struct board_record *r)
                 watch_forget(w->watches, (size_t)i, &time);
         if (i == -EBUSY)
                 i = watched_of_key(w, r->key);
-        /* Two nodes believed that they ran this watch. This node's results are newer, so it publishes them
-         * again. */
+        /* If this node runs the watch, the record is from another node that believed that it ran the watch
+         * too. This node's results are newer, so publish them again to replace that record. */
         if (i >= 0 && watches_runs(w->watches, watches_get(w->watches, (size_t)i)->watch))
                 watches_insist(w->watches, (size_t)i);
 }
@@ -370,8 +374,9 @@ static void clear_marks(struct watching *w)
         }
 }
 
-/* On the leader, periodically rewrites the remaining time of each silence. Silences run on the leader's
- * clock, and a node that joins later or becomes the leader continues from the recorded value. */
+/* On the leader, writes the remaining time of each silence to the replicated alert state once a minute. Only
+ * the leader's clock decides when a silence ends. A node that joins later or becomes the leader continues
+ * from the recorded value. */
 static void count_marks(struct watching *w, instant now)
 {
         bool any = false;

@@ -1,6 +1,6 @@
-/* The state and functions that the parts of haven-core which deal with monitoring and alerts share. They
- * cover the watched services, the alert queue, and the replicated alert state (the "board"), through which
- * all nodes know of both. */
+/* Internal header for the files of haven-core that deal with monitoring and alerts (watch*.c). They share the
+ * state of the watched services, the alert queue (`desk`), and the replicated alert state (`board`). The
+ * replicated alert state is what carries failures and pending alerts to all nodes. */
 #pragma once
 
 #include "alert/desk.h"
@@ -28,11 +28,12 @@ struct watching {
         struct alert_probes *probes; /* NULL until an alert is configured */
         struct keeper *keeper;
         uv_timer_t step; /* next evaluation of which notifications are due */
-        uv_timer_t tick; /* updates this node's role and announces problems, every second */
-        int handles;     /* timers that libuv has not closed yet, during shutdown */
+        /* fires every second, to update whether this node delivers the alerts and to announce problems */
+        uv_timer_t tick;
+        int handles; /* timers that libuv has not closed yet, during shutdown */
         size_t id_count;
         struct watch_check_id *id; /* sorted by ID */
-        uint64_t *key;             /* key of the record of each watched service */
+        uint64_t *key;             /* for each watched service, the key of its record in `board` */
         instant leads_since;       /* INSTANT_NEVER unless this node is the leader and has a lease */
         instant leader_seen;
         instant marks_counted; /* when this node last rewrote the remaining time of silences */
@@ -40,8 +41,9 @@ struct watching {
          * measured yet. */
         int64_t wall_at_zero_us;
         struct problem_list
-                /* Announced problems that have left the list. In these entries, `since_us` is the instant at
-                 * which the problem disappeared. */
+                /* Problems that were announced and have since disappeared, but not for long enough to
+                 * announce their end. In these entries, `since_us` is the instant at which the problem
+                 * disappeared. */
                 absent;
 };
 
@@ -51,8 +53,8 @@ struct watch_time watching_time(void);
 int watching_mark(struct watching *w, const struct watch_mark *mark);
 /* Removes a mark for all nodes. */
 void watching_unmark(struct watching *w, enum watch_mark_kind kind, const char *about);
-/* Records the last trap that a check has received in the replicated alert state. This function and the next
- * two are defined in watch_past.c. */
+/* Records the last trap that a `trap` check has received, in the replicated alert state. A trap is a result
+ * that an outside program sends to haven. This function and the next two are defined in watch_past.c. */
 void watching_note_told(struct watching *w, const struct watch_check_id *k,
                         const struct check_result *result);
 /* Passes the recorded trap to a check that is starting on this node. */
@@ -62,9 +64,10 @@ void watching_forget_strangers(struct watching *w);
 /* Records events and queues alerts for the changes in the list of problems. Called once a second. Defined in
  * watch_problems.c. */
 void watching_announce_problems(struct watching *w, enum desk_role role);
-/* watch_checks.c: once a second. Shares the results of this node's checks and of its groups' checks. */
+/* Shares the results of this node's checks and of its groups' checks. Called once a second. Defined in
+ * watch_checks.c. */
 void watching_publish_checks(struct watching *w);
-/* The checks that run on other nodes, as an array. */
+/* Returns the results of the checks that run on other nodes, as a new JSON array. */
 json_t *watching_report_checks(const struct watching *w);
 
 /* The number of services of a watch in each state, as reported by the node that runs the watch. */

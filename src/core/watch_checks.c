@@ -1,15 +1,17 @@
-/* Shares the results of the checks of nodes and groups, so that every node can show all of them. Nothing is decided by these
- * records. A record is written only when a result changes, and counts only while its author is online and has not restarted. */
+/* Shares the results of the health checks of nodes and groups, so that every node can show all of them. The
+ * records are for display only. A record is written only when a result changes, and is valid only while its
+ * author is online and has not restarted. */
 #include "core/watch.h"
 
 #include "api/view_json.h"
 #include "base/text.h"
 #include "watch/check_record.h"
 
-#define RECORDS_MAX 1024 /* in the whole cluster; alerts must always find room */
+#define RECORDS_MAX 1024 /* limit for the whole cluster, so that space remains for alerts */
 
-/* `g` is NULL for a check of the node itself. Each incarnation has keys of its own: after a restart, the logical clock can repeat
- * a value, and the other nodes would then keep the old record. */
+/* Returns the key of a check's record. `g` is NULL for a check of the node itself. Each incarnation has its
+ * own keys, because the logical clock can repeat a value after a restart, and the other nodes would then keep
+ * the old record. */
 static uint64_t key_of(const struct watching *w, int node, const struct config_group *g,
                        const struct config_check *check)
 {
@@ -30,7 +32,8 @@ static bool read_current(const struct watching *w, int node, uint64_t key, struc
                ret_record->core == now.core;
 }
 
-/* Returns false if the check has no result on this node. */
+/* Updates the check's record if the result has changed. Returns false if the check has no result on this
+ * node, or if the record cannot be stored. */
 static bool publish(struct watching *w, uint64_t key, const struct config_check *check)
 {
         const struct core *core = w->core;
@@ -54,7 +57,8 @@ static bool publish(struct watching *w, uint64_t key, const struct config_check 
                                   .up = up,
                                   .reason = (uint8_t)result.reason,
                                   .since_us = wall_us - span_between(result.since, instant_now()).us};
-        /* The text of a success has a response time or a reading, which would soon be out of date. */
+        /* Omit the text of a success. It contains a response time or a reading, which would soon be
+         * outdated. */
         text_copy(r.text, sizeof(r.text), up ? "" : text);
         return board_put(w->board, key, BOARD_CHECK, bytes, check_record_encode(&r, bytes),
                          (uint32_t)(wall_us / 1000000)) == 0;
@@ -94,7 +98,8 @@ void watching_publish_checks(struct watching *w)
         }
 }
 
-/* A check of a group is left out where it has no result, because it usually runs on one node only. */
+/* Appends the result of one check on `node` to `report`. A group's check is omitted if it has no result on
+ * that node, because it usually runs on one node only. */
 static void report_check(const struct watching *w, int node, bool online, const struct config_group *g,
                          const struct config_check *check, json_t *report)
 {

@@ -19,14 +19,18 @@
 
 #define RECORD_VERSION 1
 #define RECORD_MAX     (1 + 3 * (1 + NAME_SIZE) + 8 + 8)
-#define SETTLED        10000000   /* how long the group must have run here, in microseconds */
-#define TAKER_WITHIN   span_s(5)  /* time to find a new owner; normally one or two heartbeats */
-#define DRILL_MAX      span_s(90) /* ends the drill if the client has died */
+/* Minimum time in microseconds for which the group must have run on this node before a drill. */
+#define SETTLED 10000000
+/* The drill is canceled if the leader has not chosen a new owner within this time. That normally takes one or
+ * two heartbeats. */
+#define TAKER_WITHIN span_s(5)
+/* Maximum duration of a drill, in case the client dies and never ends it. */
+#define DRILL_MAX span_s(90)
 
 struct drill {
         uint32_t group; /* group ID, because a reload can change the index */
         instant began;
-        struct api_reply *reply; /* the client; NULL once a new owner has been chosen */
+        struct api_reply *reply; /* the waiting client; NULL after it has been told which node takes over */
         char who[32], taker[NAME_SIZE];
         struct epoch epoch;
 };

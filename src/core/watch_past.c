@@ -1,5 +1,7 @@
-/* Stores the last trap that each `trap` check on this node has received in the replicated alert state, and
- * restores it when such a check starts on this node. */
+/* Keeps the last result of each `trap` check in the replicated alert state, and restores it when such a check
+ * starts on this node. A `trap` check does not probe anything, and instead waits for a result (a trap) that
+ * an outside program sends. Without the record, that result would be lost when the check moves to another
+ * node. */
 #include "core/watch.h"
 
 #include "base/text.h"

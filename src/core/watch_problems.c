@@ -10,9 +10,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* How long a problem must be absent before it counts as cleared, because a restarted node needs time to find
- * its problems again. A warning is not listed at all until it is confirmed, so it must be absent for
- * longer. */
+/* How long a problem must be absent from the list before its end is announced. The delay is needed because a
+ * restarted node takes time to find its problems again. The delay for warnings is longer, because a warning
+ * does not reappear in the list until it has been confirmed again. */
 #define ABSENT_FOR         span_s(5)
 #define WARNING_ABSENT_FOR span_s(40)
 
@@ -70,8 +70,8 @@ static void record_event(struct watching *w, const struct problem *p, enum code 
         keeper_changed(w->keeper);
 }
 
-/* Returns whether the event's subject and the cause already name everything that problem_place() would
- * add. */
+/* Returns whether the message can omit where the problem is (the text from problem_place()), because the
+ * event's subject and the problem's cause already name the object and the node. */
 static bool cause_names_place(const struct problem *p)
 {
         const char *subject = subject_of(p), *name = strchr(p->object, ' ');
@@ -91,7 +91,8 @@ static void announce(struct watching *w, const struct problem *p)
         if (read_record(board_get(w->board, key_of(p)), &known) && known.severity >= p->severity)
                 return;
         if (write_record(w, *p) < 0)
-                return; /* The next call retries in a second. */
+                /* Do not announce a problem that could not be recorded. It is tried again in a second. */
+                return;
         bool named = cause_names_place(p);
         text_format(brief, sizeof(brief), "%s (%s)%s%s: %s", p->code, problem_severity_name(p->severity),
                     named ? "" : ", ", named ? "" : problem_place(p, place), p->cause);
@@ -121,8 +122,9 @@ static bool is_offline(const struct core *core, const char *name, instant now)
         return false;
 }
 
-/* Returns whether the problem is listed, or might be missing from the list only because its node cannot
- * report it at present. */
+/* Returns whether the announced problem `p` might still exist. That is the case if it is in the list. It is
+ * also the case if the list is incomplete for the problem's node: the node is offline, its report or a check
+ * result is missing, or it has unconfirmed problems. */
 static bool may_persist(const struct core *core, const struct problem *p, instant now)
 {
         const struct problem_list *list = core_problems(core);
@@ -158,7 +160,8 @@ static void announce_ends(struct watching *w, instant now, struct problem_list *
                         continue;
                 }
                 p.since_us = since.us;
-                (void)problem_list_append(absent, &p); /* If this fails, the wait starts again. */
+                /* If memory runs out, the problem's absence is simply timed from the start again. */
+                (void)problem_list_append(absent, &p);
         }
 }
 
@@ -168,7 +171,8 @@ void watching_announce_problems(struct watching *w, enum desk_role role)
 
         if (!w->core->problems || w->core->exiting)
                 return;
-        /* An event can cause a new collection, so the list is looked up again for each problem. */
+        /* Announcing a problem can cause the list to be rebuilt, so fetch the list again in each iteration,
+         * and copy the entry. */
         for (size_t i = 0; role != DESK_WAITS && i < core_problems(w->core)->count; i++) {
                 const struct problem p = core_problems(w->core)->item[i];
                 if (p.confirmed)

@@ -15,7 +15,8 @@
 /* Record format: version u8, user text, comment text, expiry time u64 (UTC in microseconds; 0: no time
  * limit). Later releases may append fields. */
 #define RECORD_VERSION 1
-/* Tolerance for the expiry time, because the leader measures the duration with its own clock. */
+/* A record still counts for this long after its expiry time. The leader ends the maintenance by its own
+ * clock, which can differ from that of the node that wrote the record. */
 #define SLACK_US 60000000
 
 /* Returns the key of the record. `name` is empty for the whole cluster. */
@@ -78,8 +79,9 @@ struct explanation {
         char text[160]; /* `who`, `why` and the remaining time, for display */
 };
 
-/* Reads the record, and ignores it if it has expired. Nodes with earlier releases write no record, so an
- * expired one may be left over from a previous maintenance. */
+/* Returns who turned the maintenance on and why, from the record with the key `record`. `left` is the
+ * remaining time, or zero. An expired record is ignored, because it can belong to an earlier maintenance: a
+ * node with an older release turns maintenance on without writing a new record. */
 static struct explanation read_reason(const struct core *core, uint64_t record, span left)
 {
         const struct board_record *r = core->watching ? board_get(core->watching->board, record) : NULL;

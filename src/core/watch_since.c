@@ -103,8 +103,8 @@ static void on_event(void *user, const struct view_event *e)
 {
         struct search *s = user;
 
-        /* Use the first matching event, because a haven-core that adopts the group records the start
-         * again. */
+        /* Use the oldest matching event. A restarted haven-core that adopts the group logs another start
+         * event with the same epoch. */
         if (s->wall_us == 0 && strcmp(e->subject, s->place->group) == 0 &&
             strcmp(e->kind, note_kind_name(NOTE_GROUP_STARTED)) == 0 && has_epoch(e, s->epoch))
                 s->wall_us = e->wall_us;
@@ -145,7 +145,8 @@ static bool was_here_before(const struct core *core, const struct cluster_tenure
         return false;
 }
 
-/* Returns the index of the group if it runs on this node and has no record yet, and otherwise -1. */
+/* Returns the index of the group of entry `t` if that group runs on this node and its start time has not been
+ * recorded yet. Otherwise returns -1. */
 static int unsaid(const struct core *core, const struct cluster_tenure *t)
 {
         struct place p;
@@ -156,7 +157,9 @@ static int unsaid(const struct core *core, const struct cluster_tenure *t)
         return -1;
 }
 
-#define CLOCK_IS_SET 60000000 /* smallest clock step that updates the records, in microseconds */
+/* A jump of the wall clock by at least this many microseconds causes the recorded start times to be
+ * adjusted. */
+#define CLOCK_IS_SET 60000000
 
 /* Adjusts this node's records after a step of the wall clock. For example, a machine without a real-time
  * clock boots in the year 2000 and gets the correct time later. */
@@ -186,7 +189,9 @@ void core_since_turn(struct core *core)
         if (!core->watching)
                 return;
         follow_clock(core, promise);
-        if (!core->looked) /* In the first turn, all held groups come from the previous haven-core. */
+        /* In the first call, every group on this node was left running by the previous haven-core. Remember
+         * these groups, because they were started earlier than now. */
+        if (!core->looked)
                 core->found = *promise;
         core->looked = true;
         for (uint8_t i = 0; i < promise->tenure_count; i++) {

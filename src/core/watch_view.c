@@ -98,7 +98,7 @@ static const char *quiet_of(const struct watching *w, const struct watched *t, c
         return t->blocked ? "behind a failure" : t->flapping ? "flapping" : "";
 }
 
-/* Counts, for each watch, the services that are individually known to be uncheckable (WATCHED_BLIND). */
+/* Counts, for each watch, the services whose check is known to be unable to run (WATCHED_BLIND). */
 static void count_blind(const struct watching *w, int count[static WATCHES_MAX])
 {
         memset(count, 0, WATCHES_MAX * sizeof(*count));
@@ -107,8 +107,11 @@ static void count_blind(const struct watching *w, int count[static WATCHES_MAX])
                         watches_get(w->watches, i)->state == WATCHED_BLIND;
 }
 
-/* Returns the service's state as far as this node knows it. If another node runs the watch, only the failures
- * are known individually, and the other states must be inferred from the counts in the summary. */
+/* Returns the service's state as far as this node knows it. `blind` is the result of count_blind().
+ *
+ * If another node runs the watch, this node knows only which services are failing or cannot be checked, and
+ * the total number in each state. Any other service is either up or has no result yet. It is shown as up if
+ * the services that cannot be checked account for the whole "unknown" count. */
 static enum watched_state state_seen(const struct watching *w, const struct watched *t, const int *blind)
 {
         struct watch_summary summary;
@@ -120,8 +123,9 @@ static enum watched_state state_seen(const struct watching *w, const struct watc
                        : WATCHED_UNKNOWN;
 }
 
-/* Returns whether this node has current details of the service. Only failures are shared in detail, so any
- * other result is outdated on a node that does not run the watch. */
+/* Returns whether this node's text and age for the service are current. They are if this node runs the watch.
+ * Otherwise they are current only for a failing service, because only failures are sent to other nodes in
+ * detail. */
 static bool knows_details(const struct watching *w, const struct watched *t)
 {
         return watches_runs(w->watches, t->watch) || watched_fails(t);

@@ -18,9 +18,14 @@
 #define RETRY_FIRST  span_ms(50)
 #define RETRY_MAX    span_s(20)
 #define STABLE_AFTER span_s(10) /* a haven-web that has run this long has recovered */
-#define HUNG_AFTER   span_s(20) /* haven-web reports every 5 s */
-#define RETRY_PORTS  span_s(30) /* A haven-web that could not open all its ports is replaced this often. */
-#define HANDOVER_MS  15000      /* longer than haven-web waits for its successor */
+/* haven-web counts as hung if it sends no report for this long. It normally reports every 5 s. */
+#define HUNG_AFTER span_s(20)
+/* If haven-web could not open all its ports, it is replaced by a new process after this time, to try
+ * again. */
+#define RETRY_PORTS span_s(30)
+/* A replaced haven-web is killed after this time. This is longer than it waits for its successor by
+ * itself. */
+#define HANDOVER_MS 15000
 
 #define WORDS_MAX (20 + 2 * (WEB_ADDRESSES_MAX + 2 * WEB_TRUSTED_MAX + NODES_MAX + 64))
 
@@ -37,10 +42,12 @@ struct web_way {
         pid_t predecessor;   /* a replaced haven-web, which serves until its successor listens */
         instant predecessor_until;
         instant started;
-        instant due;                 /* earliest time to restart haven-web */
-        const struct config *config; /* the configuration at the last comparison */
-        char *words;                 /* arguments of the running haven-web, one per line */
-        span retry;                  /* the latest restart delay; zero once haven-web is stable */
+        instant due; /* earliest time to restart haven-web */
+        /* the configuration with which `words` was last compared; a different pointer means that a reload has
+         * happened */
+        const struct config *config;
+        char *words; /* arguments of the running haven-web, one per line */
+        span retry;  /* the latest restart delay; zero once haven-web is stable */
         instant examined;
         span silent;                     /* time since the latest report, excluding pauses of haven-core */
         bool healthy;                    /* the latest report of the running haven-web was "ok" */
@@ -118,8 +125,9 @@ static void add_networks(struct words *w, const char *option, const struct confi
         char ip[IP_TEXT];
 
         for (size_t i = 0; i < count && w->count < WORDS_MAX; i++) {
-                /* A single host is passed without a prefix length, because an older haven-web accepts only
-                 * plain addresses. That version is started if a downgrade has been installed. */
+                /* Pass a single host without a prefix length, because older releases of haven-web accept only
+                 * plain addresses. An older haven-web can be started if a downgrade was installed while this
+                 * process was running. */
                 bool is_host = list[i].bits == 8 * ip_size(&list[i].ip);
                 text_format(w->text[w->count], sizeof(w->text[0]), is_host ? "%s" : "%s/%u",
                             ip_format(&list[i].ip, ip), list[i].bits);
@@ -216,7 +224,8 @@ static void start(struct core *core, struct web_way *w)
                 restart_later(w, "cannot be started", strerror(-error));
 }
 
-/* Stops haven-web. With `replaced`, it keeps serving until its successor listens. */
+/* Stops haven-web. If `replaced` is true, another haven-web will follow, and the old one keeps serving until
+ * the new one listens. */
 static void stop(struct web_way *w, bool replaced)
 {
         if (w->child && !replaced)

@@ -44,11 +44,13 @@ struct data_report {
         enum data_operation operation;
         enum data_state state;
         char error[DATA_TEXT]; /* Error message for DATA_STATE_FAILED. */
-        /* The server is a replica that is replicating, and it is synchronous if the primary can wait for
-         * it. */
+        /* The server is a working replica. It is replicating from the primary, and it has become synchronous
+         * unless it is asynchronous or the synchronous set is already full. A delayed replica only has to
+         * respond. */
         bool ready;
-        /* Result of DATA_OP_CHECK: the primary's configuration files lower a limit that must not be lower on
-         * a replica than on the primary. */
+        /* Result of DATA_OP_CHECK: the primary's configuration files lower a limit such as PostgreSQL's
+         * max_connections. This matters for the order of restarts, because a replica cannot run with a lower
+         * limit than its primary. */
         bool lowers_limits;
         uint32_t pid; /* Process ID of the server; 0 if it is not running. */
 };

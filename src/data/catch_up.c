@@ -2,8 +2,10 @@
  * haven-data. */
 #include "data/catch_up.h"
 
-#define ROUND_MS      2000 /* Longest delay that a backlog may add to a switchover. */
-#define BLOCKED_MS    500  /* Before a switchover, blocking queries get this long to finish. */
+/* A replica that needs longer than this to apply its backlog is reported as lagging, because a switchover
+ * would be delayed by that time. */
+#define ROUND_MS      2000
+#define BLOCKED_MS    500 /* Before a switchover, blocking queries get this long to finish. */
 #define PAUSE_MS      5
 #define PAUSE_MOST_MS 100
 
@@ -50,7 +52,9 @@ void data_catch_up_look(struct data *d)
         uint64_t now = data_now_ms();
         bool is_replica = d->is.role == DATA_ROLE_FOLLOWER;
 
-        /* A switchover relies only on a round that began after it was announced. */
+        /* Start measuring again if the server is not a replica, was restarted, or has a new switchover
+         * announced. Only a round (catch_up.h) that began after the announcement shows that the replica is
+         * ready for the switchover. */
         if (!is_replica || d->seen.pid != state.server ||
             !epoch_equal(d->want.switchover, state.switchover)) {
                 state.behind &= is_replica && d->seen.pid == state.server;

@@ -8,8 +8,9 @@
 
 #include "data/engine.h"
 
-/* Sets is.behind and is.caught_up. Before a switchover, also ends the sessions that block the replica. Call
- * this after the engine's look(). */
+/* Updates two fields of d->is: `behind` (the replica needs a long time to apply its backlog) and `caught_up`
+ * (the replica is ready for the announced switchover). Before a switchover, also ends the client sessions
+ * that keep the replica from applying changes. Call this after the engine's look(). */
 void data_catch_up_look(struct data *d);
 /* Returns the delay in ms before the next loop iteration: `pause`, or less while a switchover waits for the
  * replica to catch up. */

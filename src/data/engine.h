@@ -5,6 +5,10 @@
  * the server or the disk for at most DATA_PATIENCE_MS; nothing else depends on this process. Longer work runs
  * as a "job", which is a child process that runs while the loop continues.
  *
+ * Each assignment of the group to a node has a number, the epoch. A node "enters" an epoch by recording it in
+ * the state file just before the server is promoted. The epoch ends when the server stops being the primary,
+ * and can then never be entered again.
+ *
  * haven-data implements the parts of the replication rules (K1 to K11 in docs/rules.md) that all engines
  * share. It records which epochs have ended, checks to which group the data belongs, and checks that the data
  * matches this node's state file (memory.h). */
@@ -26,7 +30,8 @@ enum data_step {
         DATA_DONE, /* The desired state is reached. The next iteration runs after `look_ms`. */
         /* Work is in progress. The next iteration runs soon, or at once when a job or the server exits. */
         DATA_AGAIN,
-        /* The status text has the reason. The step is retried after a delay that grows to 10 s. */
+        /* The status text has the reason. The step is retried after a delay that grows to 10 s, or to 2 s if
+         * the goal is DATA_LEAD. */
         DATA_FAILED
 };
 
@@ -58,14 +63,19 @@ struct data_engine {
          * server is to run read-only, or stay stopped if there is no data. A server that accepts writes is
          * stopped first. */
         enum data_step (*follow)(struct data *d);
-        /* Takes one step toward being the primary. d->want.wait must be in effect before the first write.
-         * Called only if d->want.epoch may be entered. The engine must call data_lead_begin() immediately
-         * before the server begins to accept writes. If the server is already the primary (d->is.epoch),
-         * applies d->want.wait, and enters d->want.epoch if that epoch is newer. */
+        /* Takes one step toward being the primary. Called only if d->want.epoch has not ended and the local
+         * data may be used.
+         *
+         * Before the first write, the server must be set up to wait for the replicas in d->want.wait. The
+         * engine must call data_lead_begin() immediately before the server begins to accept writes.
+         *
+         * If the server is already the primary, the function applies any change of d->want.wait. It also
+         * calls data_lead_begin() if d->want.epoch is newer than d->is.epoch. */
         enum data_step (*lead)(struct data *d);
         /* Takes one step toward a clean shutdown. */
         enum data_step (*down)(struct data *d);
-        /* See operation.h; NULL if the engine supports no operations. */
+        /* Functions for the operations of `haven database` (operation.h); NULL if the engine supports
+         * none. */
         const struct data_operations *operations;
         /* Implements `haven check`, which calls none of the functions above. Prints one line on standard
          * output for each setting that haven would override and for each incompatibility. Runs as the
@@ -118,8 +128,9 @@ struct data {
         struct data_want want;  /* Desired state; DATA_DOWN without an epoch until haven-core has sent one. */
         bool wanted;            /* haven-core has sent a desired state. */
         struct data_is is, was; /* Observed state, and its value at the end of the previous iteration. */
-        /* The last look found no data. is.data is nevertheless DATA_COPY_STALE if the state file records
-         * earlier data and the cluster has not yet decided whose data to use. */
+        /* The last look found no data. is.data can then be DATA_COPY_STALE instead of DATA_COPY_NONE. That
+         * happens if this node once had data according to its state file, and the cluster might otherwise
+         * start with an empty database. */
         bool empty;
         struct data_seen seen;
         uint64_t silent_ms,
@@ -138,19 +149,23 @@ struct data {
         void *own; /* Private state of the engine. */
 };
 
-/* Writes the marker and records on disk that d->want.epoch is entered (K5, K7). Must be called before the
- * server accepts writes. Returns 0, or a negative errno, in which case the promotion must not proceed. */
+/* Records on disk that this node becomes the primary in d->want.epoch (K5). If haven-core permits it
+ * (want.mark and want.committed), also writes the marker file that identifies the data (K7, memory.h). Must
+ * be called before the server accepts writes. Returns 0, or a negative errno, in which case the promotion
+ * must not proceed. */
 int data_lead_begin(struct data *d);
-/* Records that the promotion failed or that the server is no longer the primary. The epoch cannot be entered
- * again. */
+/* Records that the promotion failed or that the server is no longer the primary. The server cannot be
+ * promoted again until the cluster assigns the group to this node with a new epoch. */
 void data_lead_failed(struct data *d);
 
-/* Invalidates the marker (K7). Must be called before the data is replaced, as by a rewind or a clone. The
- * data is then DATA_COPY_STALE until this node joins a newer synchronous set. Returns 0, or a negative errno,
- * in which case the caller must not modify the data. */
+/* Records that the local data must not be trusted to be up to date (K7). Must be called before the data is
+ * replaced, as by a rewind or a clone. The data is then reported as DATA_COPY_STALE until the cluster adds
+ * this node to the synchronous set again. Returns 0, or a negative errno, in which case the caller must not
+ * modify the data. */
 int data_copy_void(struct data *d);
-/* Undoes data_copy_void(). Call this only if the data was DATA_COPY_MARKED before, is complete again, and has
- * lost only writes that no other node had. Returns 0 or a negative errno. */
+/* Undoes data_copy_void(), so that the data counts as up to date again. Call this only if all of the
+ * following hold: the data was DATA_COPY_MARKED before, it is complete again, and any writes that it has lost
+ * existed on no other node. Returns 0 or a negative errno. */
 int data_copy_restore(struct data *d);
 
 /* Starts a job, whose output is collected in d->job.said. `argv[0]` must be an absolute path. `environment`
@@ -167,7 +182,8 @@ bool data_job_ended(const struct data *d, const char *name);
 void data_job_end(struct data *d);
 /* Forgets the result of a job that has exited. */
 void data_job_clear(struct data *d);
-/* Like data_job_start() and data_job_end(), but for d->side. */
+/* Start and terminate the second job, d->side. data_side_start() returns 0 or a negative errno.
+ * data_side_end() does not wait for the job to exit. */
 int data_side_start(struct data *d, const char *name, char *const argv[]);
 void data_side_end(struct data *d);
 

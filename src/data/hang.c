@@ -16,10 +16,12 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define PROBE_MS     5000 /* Interval between probes while the server responds to look(). */
-#define RETRY_US     100000
-#define STALLED_MS   1000
-#define TURN_MOST_MS 3000 /* Longer gaps are capped, because the machine may have been paused. */
+#define PROBE_MS   5000 /* Interval between probes while the server responds to look(). */
+#define RETRY_US   100000
+#define STALLED_MS 1000
+/* The time between two loop iterations counts as at most this much unresponsiveness, because the whole
+ * machine may have been paused. */
+#define TURN_MOST_MS 3000
 #define RECOVERY_MS  3000 /* Time that replicas get to respond again after a stall. */
 #define EXIT_MS      200
 #define BLOCK        4096
@@ -27,11 +29,12 @@
 static struct {
         pid_t server;
         int pidfd;
-        pid_t probe;          /* Probe process; 0 if none is running. */
-        uint64_t probed;      /* Start time of the last probe. */
-        uint64_t counted;     /* Time of the last loop iteration. */
-        uint64_t answers;     /* is.answers from the last look to which the server responded. */
-        uint64_t expected;    /* Replicas that responded before the last stall. */
+        pid_t probe;      /* Probe process; 0 if none is running. */
+        uint64_t probed;  /* Start time of the last probe. */
+        uint64_t counted; /* Time of the last loop iteration. */
+        uint64_t answers; /* is.answers from the last look to which the server responded. */
+        /* Replicas that responded before the server last stopped responding, and have not responded since. */
+        uint64_t expected;
         uint64_t recovered;   /* Time by which the `expected` replicas should respond again. */
         bool described;       /* The status text currently describes a stall. */
         char text[DATA_TEXT]; /* The status text that the description of the stall replaced. */
@@ -126,8 +129,9 @@ static void keep_probing(struct data *d, uint64_t now)
         state.probed = now;
 }
 
-/* Returns true if is.answers is unreliable. Only the primary can report whether a replica responds, so an
- * unresponsive primary is no evidence that a replica has failed. */
+/* Returns true if is.answers, the set of responding replicas, is unreliable. Only the primary can report
+ * whether a replica responds, so an unresponsive primary is no evidence that a replica has failed. After the
+ * primary has recovered, the replicas get RECOVERY_MS to respond again. */
 static bool are_answers_unknown(const struct data *d, uint64_t now)
 {
         if (d->seen.silent) {

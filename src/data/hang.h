@@ -9,11 +9,12 @@
 
 #include "data/engine.h"
 
-/* Runs the probe, and sets is.stalled, is.answers_unknown, silent_ms and stalled_ms. Call this after the
- * engine's look(). */
+/* Starts the probe process when it is due, and records whether the server responds: sets d->is.stalled,
+ * d->is.answers_unknown, d->silent_ms and d->stalled_ms. Call this after the engine's look(). */
 void data_hang_look(struct data *d);
 /* Replaces the status text while the server is stalled. Call this after the engine's step. */
 void data_hang_describe(struct data *d);
-/* Restores the status text that data_hang_describe() replaced. Kills the server and its children if the
- * server is still the primary in the epoch want.hung. Call this before the engine's look(). */
+/* Kills the server and its children if haven-core has declared it hung, that is, if the server is still the
+ * primary in the epoch d->want.hung. Also restores the status text that data_hang_describe() replaced. Call
+ * this before the engine's look(). */
 void data_hang_prepare(struct data *d);

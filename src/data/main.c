@@ -105,7 +105,9 @@ static void make_place(uid_t uid, gid_t gid)
 
                 text_format(why, sizeof(why), "cannot change the owner of %s to the database user: %s", path,
                             privilege_explain(CAP_CHOWN, -errno, cause));
-                rmdir(path); /* The next attempt changes the owner only if it creates the directory. */
+                /* Remove the directory, because the next attempt would not change the owner of an existing
+                 * one. */
+                rmdir(path);
                 fail(why);
         }
         if (access(path, F_OK) == -1) {
@@ -254,7 +256,8 @@ static _Noreturn void run(int signals)
                 poll(fds, COUNT(fds), next > now ? (int)(next - now) : 0);
                 bool ended = false;
                 while (read(signals, &info, sizeof(info)) > 0)
-                        /* Ignores children that the engine has reaped itself. */
+                        /* A SIGCHLD for a child that the engine has already reaped does not trigger an
+                         * iteration. */
                         ended |= data_run_reap(&data);
                 data_job_hear(&data);
                 ended |= fds[3].revents != 0;

@@ -186,14 +186,15 @@ enum data_copy data_mark_judge(const struct data_settings *s, const struct data_
         bool good = is_ours(s, json) && get_epoch(json, "epoch", &epoch) && !epoch_none(epoch) &&
                     !older(epoch, serial, m->epoch, m->serial) && !m->unproven;
         json_decref(json);
-        /* The data may be a backup, because this node has no record of the newest marker. */
+        /* The marker is well-formed, but the state file has no record to compare it with. The data could be
+         * an old backup, so it does not count as up to date. */
         if (good && !data_memory_knows(m))
                 return DATA_COPY_FOUND;
         return good ? DATA_COPY_MARKED : DATA_COPY_STALE;
 }
 
-/* Writes the marker. This is done before the state file is updated, because a marker that is newer than the
- * state file is valid. */
+/* Writes the marker. The caller updates the state file afterwards. A crash in between does no harm in this
+ * order, because a marker that is newer than the state file is accepted. */
 static int write_mark(const struct data_settings *s, struct epoch epoch, uint32_t serial)
 {
         char path[DATA_PATH + 16];

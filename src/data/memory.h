@@ -16,10 +16,12 @@ struct data_memory {
         struct epoch epoch;
         uint32_t serial;
         bool unproven; /* The data is invalid until this node joins a synchronous set again. */
-        /* Since the data was created or invalidated, haven-core has denied it the marker (want.mark was
-         * false). */
+        /* haven-core has withheld the permission to write the marker (want.mark was false) at some time since
+         * the data was created or invalidated. A later permission therefore refers to the current data, not
+         * to the data that was replaced. */
         bool seen_out;
-        /* Latest version of the replicated state that gave this server a primary to replicate from. */
+        /* Version of the cluster's replicated state (want.document) from which this replica last took its
+         * primary. Older versions are ignored (K8). */
         char followed[DATA_DOCUMENT];
         struct epoch led;     /* Latest epoch in which the server was, or tried to become, the primary. */
         bool left;            /* The epoch `led` has ended. */
@@ -43,8 +45,8 @@ bool data_memory_knows(const struct data_memory *m);
  * with the state file. A marker without a record in the state file, as after `haven init`, proves nothing and
  * yields DATA_COPY_FOUND. */
 enum data_copy data_mark_judge(const struct data_settings *s, const struct data_memory *m);
-/* Records the committed synchronous set of `want` in the marker and in the state file. Returns 0 or a
- * negative errno. */
+/* Records that this node is in the synchronous set that want->epoch and want->serial identify. Writes both
+ * the marker and the state file, after which the data counts as up to date. Returns 0 or a negative errno. */
 int data_mark_write(const struct data_settings *s, struct data_memory *m, const struct data_want *want);
 /* Records in the state file that the data is invalid (`unproven`). Returns 0 or a negative errno. */
 int data_mark_void(const struct data_settings *s, struct data_memory *m);

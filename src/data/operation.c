@@ -11,10 +11,12 @@
 #include <string.h>
 #include <sys/socket.h>
 
-/* Failed steps that end an operation. Single failures are common while a server starts. */
+/* An operation is abandoned after this many failed steps. Single failures are common while a server
+ * starts. */
 #define FAILURES_MAX 3
 #define PAUSE_MS     60000 /* Time limit for pausing; the current transaction must be applied first. */
-/* Delay before reporting `ready`; a removal from the synchronous set may be in progress. */
+/* A replica must be ready for this long before that is reported, because the cluster may be about to remove
+ * it from the synchronous set. */
 #define STABLE_MS 1000
 
 static struct data_call waiting; /* The call that has not been handled yet; none if its ID is 0. */
@@ -24,9 +26,12 @@ static struct {
         struct data_call call;
         uint64_t began;
         struct epoch epoch; /* Epoch of the primary when the operation began. */
-        /* Also recorded because, in a switchover, the primary changes later than the epoch. */
+        /* The primary when the operation began. The epoch alone does not identify it, because in a switchover
+         * the primary changes later than the epoch. */
         uint8_t primary;
-        bool acted; /* The server has stopped, or the data is in place; the usual steps do the rest. */
+        /* The operation has done its own work: it has stopped the server, or put the new data in place. The
+         * normal steps of the main loop do the rest. */
+        bool acted;
         unsigned failures;
 } current;
 
@@ -35,7 +40,8 @@ static bool is_running(enum data_operation operation)
         return report.state == DATA_STATE_RUNNING && report.operation == operation;
 }
 
-/* Returns true if the running operation takes its own steps, which it does until `acted` is set. */
+/* Returns true if a restart, a rebuild or an adopt operation is running. Until current.acted is set, these
+ * operations control the server in place of the normal steps of the main loop. */
 static bool is_changing_server(void)
 {
         return is_running(DATA_OP_RESTART) || is_running(DATA_OP_REBUILD) || is_running(DATA_OP_ADOPT);
@@ -60,7 +66,9 @@ static bool is_ready(const struct data *d, enum data_replay replay)
 
         if (!data_has_primary(d))
                 return false;
-        if (current.call.delayed) /* PostgreSQL connects only after it has replayed its own WAL. */
+        /* Do not require a delayed replica to be connected. PostgreSQL connects to the primary only after it
+         * has replayed its own WAL. */
+        if (current.call.delayed)
                 return d->is.role == DATA_ROLE_FOLLOWER && replay != DATA_REPLAY_UNKNOWN;
         if (replay != DATA_REPLAY_RUNS)
                 return false;
@@ -181,7 +189,9 @@ static void continue_pause(struct data *d, enum data_replay replay)
 
 static enum data_step step_to_adopt(struct data *d)
 {
-        if (current.acted) { /* The cluster can choose the data once it has been reported to haven-core. */
+        /* Finish only after the previous iteration has reported the data to haven-core, so that the cluster
+         * can choose this data. */
+        if (current.acted) {
                 finish_if(d->is.data >= DATA_COPY_FOUND && d->was.data == d->is.data);
                 return DATA_AGAIN;
         }
@@ -225,7 +235,8 @@ static const char *interruption(const struct data *d)
         return NULL;
 }
 
-/* Takes one step of a restart or a rebuild. DATA_DONE means that the usual step should run next. */
+/* Takes one step of a restart or a rebuild. Returns DATA_DONE if the caller should also take the main loop's
+ * normal step in this iteration. */
 static enum data_step step_on_replica(struct data *d)
 {
         const struct data_operations *engine = d->engine->operations;

@@ -28,13 +28,14 @@ struct data_operations {
          * ends the operation. */
         enum data_step (*pause)(struct data *d);
         void (*resume)(struct data *d);
-        /* Returns true if the server would start with its current configuration files. */
+        /* Returns true if the server would start with its current configuration files. Sets
+         * *ret_lowers_limits as described for `lowers_limits` in call.h. */
         bool (*check)(struct data *d, bool *ret_lowers_limits);
         /* Makes the engine's follow() replace the data with a new copy. Without `accept_loss`, the old data
          * is deleted only if the primary is known to have all of it. */
         bool (*rebuild_begin)(struct data *d, bool accept_loss);
-        /* Called in each iteration until the copy is in place. follow() is called only if this returns
-         * DATA_DONE. */
+        /* Takes one step of a rebuild; called in each iteration until the new copy is in place. The engine's
+         * follow() runs in the same iteration only if this function returns DATA_DONE. */
         enum data_step (*rebuild_prepare)(struct data *d);
         bool (*rebuild_is_done)(struct data *d);
         /* Goes back to the old data if it is still intact, and returns true in that case. */

@@ -18,23 +18,24 @@
 
 #define REASON 128
 #define CANCEL_MS                                                                                            \
-        3000 /* Time for the cluster to return the group to the primary after this node has declined it. */
+        3000 /* Time that the cluster needs to cancel a switchover that this paused replica has declined, and to return the group to the primary. */
 
 static struct {
         bool loaded;
         bool active;
-        /* `haven database pause` requested the pause. Stays set after an early end, until `haven database
-         * resume` has reported that. */
+        /* `haven database pause` requested the pause. If the pause ends early, the flag stays set until
+         * `haven database resume` has told the operator so. */
         bool requested;
         struct epoch epoch;  /* Epoch of the primary when the pause began. */
         long long until;     /* End of the pause in Unix time; 0 means unlimited. */
         char reason[REASON]; /* Why the pause is ending or has ended; "" while it lasts. */
         bool holds;          /* The pause is in effect in this loop iteration. */
-        /* Until this time, a switchover to this node is announced or is being canceled. */
+        /* Until this time, a change of the primary or the epoch does not end the pause, because a switchover
+         * to this node is only announced or is being canceled. */
         uint64_t switchover_until;
         bool runs,
-                /* `runs`: replication was running at the last look. `steady`: in addition, the following step
-                 * changed nothing. */
+                /* `runs`: replication was running at the last look. `steady`: in addition, the step after
+                 * that look had nothing to do, so haven cannot have stopped replication itself. */
                 steady;
 } state;
 
@@ -98,7 +99,8 @@ static const char *reason_to_end(const struct data *d, enum data_replay replay)
                 return "the group was stopped";
         if (d->want.goal == DATA_LEAD)
                 return "this node was chosen as the primary";
-        /* While a switchover to this node is only announced, the primary still serves, and the switchover may be canceled. */
+        /* End the pause if the primary has changed. An announced switchover to this node does not count yet,
+         * because the old primary still serves and the switchover may be canceled. */
         if (data_now_ms() >= state.switchover_until &&
             (!data_has_primary(d) || !epoch_equal(d->want.epoch, state.epoch)))
                 return "the primary failed or changed";
@@ -114,8 +116,9 @@ static const char *reason_to_end(const struct data *d, enum data_replay replay)
         return NULL;
 }
 
-/* Returns true if an operator has paused or stopped replication. haven stops replication too, but never in a
- * step that returns DATA_DONE while there is a primary. */
+/* Returns true if an operator has paused replication, or has stopped it in maintenance mode. haven sometimes
+ * stops replication itself, but never in a step that returns DATA_DONE while there is a primary. state.steady
+ * therefore tells an operator's stop from haven's own. */
 static bool has_begun(const struct data *d, enum data_replay replay)
 {
         return data_has_primary(d) &&
@@ -153,7 +156,8 @@ void data_pause_after_step(struct data *d, enum data_step step)
         state.steady = state.runs && step == DATA_DONE && data_has_primary(d);
         if (!state.holds)
                 return;
-        if (state.until != 0 && (time_t)state.until == state.until) /* A 32-bit time_t ends in 2038. */
+        /* Omit an end time that does not fit into time_t, as after 2038 on a 32-bit system. */
+        if (state.until != 0 && (time_t)state.until == state.until)
                 strftime(limit, sizeof(limit), " until %Y-%m-%d %H:%M:%S UTC",
                          gmtime_r(&(time_t){(time_t)state.until}, &(struct tm){0}));
         text_format(text, sizeof(text), "replay is paused%s; to continue, run 'haven database resume %s %s'",

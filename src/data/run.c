@@ -29,8 +29,8 @@ uint64_t data_now_ms(void)
 static int oom_file = -1;
 static char oom_usual[16];
 
-/* A privileged write to oom_score_adj also sets the lowest value that the process may choose later without
- * privileges. */
+/* Writes the protected value once while haven-data is still root. Such a write also sets the lowest value
+ * that the process may choose later without privileges. */
 void data_oom_prepare(void)
 {
         oom_file = open("/proc/self/oom_score_adj", O_RDWR | O_CLOEXEC);
@@ -86,7 +86,8 @@ static _Noreturn void become(char *const argv[], char *const environment[], int 
         dup2(nothing, STDIN_FILENO);
         dup2(output, STDOUT_FILENO);
         dup2(output, STDERR_FILENO);
-        /* Client libraries do not set close-on-exec on their connections. */
+        /* Keep the child from inheriting database connections, on which the client libraries do not set
+         * close-on-exec. */
         close_range(3, ~0U, CLOSE_RANGE_CLOEXEC);
         execve(argv[0], argv, all);
         int why = errno;

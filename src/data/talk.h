@@ -116,21 +116,26 @@ struct data_want {
         struct epoch epoch;
         uint8_t owner; /* The node to replicate from; DATA_NOBODY for none. */
         uint64_t wait; /* The exact set of replicas that must confirm each write of the primary. */
-        /* Members of `wait` that the primary waits for only once they have nearly caught up. */
+        /* Members of `wait` that are still joining the synchronous set. The primary begins to wait for such a
+         * replica only once the replica has nearly caught up. */
         uint64_t may_join;
         bool strict;           /* The primary acknowledges no writes while it has no synchronous replica. */
         uint64_t asynchronous; /* Nodes that must never acknowledge a commit. */
         uint32_t delay;        /* Replication delay of the replica on this node, in seconds. */
-        /* The synchronous set, according to the request or replicated state that has the number `serial`. */
+        /* The synchronous set: the primary and the replicas that have every acknowledged write. `epoch` and
+         * `serial` identify this version of the set. `committed` is false until the cluster has recorded a
+         * set. */
         uint64_t set;
         uint32_t serial;
         bool committed;
-        /* The local data may get the marker of `set`, provided that it is the group's data (K7). */
+        /* This node is in `set`, and haven-data may record that in the marker file (memory.h), provided that
+         * the local data is the group's data (K7). */
         bool mark;
         enum data_begin begin;
         bool alone; /* Maintenance mode: a stopped server stays stopped, and no data is replaced. */
-        /* The local users of the data are being stopped, and this node can no longer ask to shrink the
-         * synchronous set. Writes that are waiting for a replica may be failed. */
+        /* The group's services on this node are being stopped, and this node can no longer have a replica
+         * removed from the synchronous set. haven-data may therefore make writes fail that are waiting for a
+         * replica. */
         bool lost;
         uint64_t order; /* Sequence number of this message; always increases. */
         /* Version of the replicated state from which this message derives. Later versions compare greater
@@ -153,10 +158,10 @@ enum data_role {
 enum data_copy {
         DATA_COPY_UNKNOWN, /* Not determined yet. */
         DATA_COPY_NONE,    /* No data, or a new database that contains no user data. */
-        DATA_COPY_FOUND,   /* Data without haven's marker. */
+        DATA_COPY_FOUND,   /* Data that the state file has no record of; see data_mark_judge(). */
         DATA_COPY_MARKED,  /* Data with the marker of the last synchronous set that included this node. */
-        /* Data that is older than the state file records, belongs elsewhere, or has not been in a synchronous
-         * set since it was created. */
+        /* Data that cannot be trusted to be up to date. It is older than the state file records, belongs to
+         * another group or node, or has not been in a synchronous set since it was created. */
         DATA_COPY_STALE,
         DATA_COPIES
 };
@@ -191,17 +196,21 @@ enum data_warning {
 /* The observed state, which haven-data reports to haven-core. Sets of nodes are bit masks. */
 struct data_is {
         enum data_role role;
-        struct epoch epoch; /* Epoch in which the server is the primary, if any. */
+        /* Epoch in which the server is the primary, if any. The DRBD engine already reports the epoch while
+         * it waits to be promoted. */
+        struct epoch epoch;
         struct epoch
-                /* Latest epoch in which the server stopped being, or failed to become, the primary. It is
-                 * never entered again. */
+                /* Latest epoch in which the server stopped being the primary, or failed to become it. The
+                 * server is never promoted in that epoch again. */
                 left;
         enum data_copy data;
         bool full;         /* The disk is nearly full, so another node should be preferred. */
         uint32_t lag;      /* Maximum staleness of reads on a replica in ms, or DATA_LAG_UNKNOWN. */
         uint64_t position; /* Replication position, comparable only within one history; 0 if unknown. */
         char text[DATA_TEXT];
-        uint64_t order; /* want.order at the time of the last step before this look; 0 if there was none. */
+        /* Sequence number (want.order) of the last desired state that haven-data had acted on before it
+         * observed this state; 0 if there was none. */
+        uint64_t order;
         uint64_t waits; /* Replicas that must currently confirm each write. */
         /* Members of `waits` that have all data that this server had when it began to wait for them. */
         uint64_t complete;
@@ -231,7 +240,7 @@ enum data_message {
         DATA_MESSAGE_WANT,
         DATA_MESSAGE_IS,
         DATA_MESSAGE_EVENT,
-        DATA_MESSAGE_CALL /* See call.h; never returned by data_read(). */
+        DATA_MESSAGE_CALL /* A request of `haven database` (call.h); never returned by data_read(). */
 };
 
 struct data_read {
@@ -245,7 +254,8 @@ struct data_read {
 /* Decodes one message from either side into the member of `ret_read` that corresponds to the returned type.
  * The other members are not changed. Node names are looked up in `s`, which may be NULL when reading the
  * settings. An unknown node name makes a desired state invalid, because haven-data must know every replica
- * that it has to wait for. Unknown names in a report from haven-data are ignored. */
+ * that it has to wait for. Unknown names in the list "asynchronous" and in a report from haven-data are
+ * ignored. */
 enum data_message data_read(const struct data_settings *s, const char *text, size_t n,
                             struct data_read *ret_read);
 

@@ -85,7 +85,9 @@ int data_lead_begin(struct data *d)
         d->memory.led = d->want.epoch;
         d->memory.left = false;
         r = save(d);
-        if (r != 0 && d->is.role == DATA_ROLE_LEADER) /* Do not report an epoch that is not on disk. */
+        /* The server is already the primary, so the new epoch would be reported to haven-core. Undo the
+         * change, because the epoch is not on disk. */
+        if (r != 0 && d->is.role == DATA_ROLE_LEADER)
                 d->memory = before;
         d->leading = r == 0;
         return r;
@@ -110,12 +112,13 @@ int data_copy_restore(struct data *d)
         return epoch_none(before.epoch) ? 0 : data_mark_write(&d->settings, &d->memory, &before);
 }
 
-/* Estimates the lag while the engine cannot measure it. For example, the lag of a replica that has lost its
- * primary grows by one second each second. */
+/* Sets d->is.lag. While the engine cannot measure the lag, estimates it from the last measurement. For
+ * example, the lag of a replica that has lost its primary grows by one second each second. */
 static void see_lag(struct data *d)
 {
         static bool known;
-        static int64_t fresh; /* Time at which the local data was last up to date; may be before the boot. */
+        /* Time at which the local data was last up to date; negative if that was before the boot. */
+        static int64_t fresh;
         int64_t now = (int64_t)data_now_ms();
 
         if (d->is.role != DATA_ROLE_FOLLOWER) {
@@ -125,14 +128,17 @@ static void see_lag(struct data *d)
                 fresh = now - d->is.lag;
         }
         d->is.lag = !known || now - fresh >= DATA_LAG_UNKNOWN ? DATA_LAG_UNKNOWN : (uint32_t)(now - fresh);
-        /* A delayed replica of an idle primary is up to date only until the next write. */
+        /* Report at least the configured delay. A delayed replica can be up to date while the primary is
+         * idle, but only until the next write. */
         if (d->is.lag < d->want.delay * 1000)
                 d->is.lag = d->want.delay * 1000;
 }
 
-/* Determines the epoch of a primary, and ends the epoch if the server is no longer the primary (K5). A server
- * that accepts writes belongs to the epoch that was entered last. If that epoch has ended, the server is not
- * authorized and is reported without an epoch. */
+/* Sets d->is.epoch and d->is.left, and records the end of the epoch if the server is no longer the primary
+ * (K5).
+ *
+ * A server that accepts writes is reported with the epoch of this node's last promotion. If that epoch has
+ * already ended, the server has no right to accept writes, and is reported without an epoch. */
 static void judge_epoch(struct data *d)
 {
         bool entered = !epoch_none(d->memory.led) && !d->memory.left;
@@ -148,7 +154,8 @@ static void judge_epoch(struct data *d)
                 d->is.left = d->memory.led;
 }
 
-/* Returns true if the group could start with an empty database, provided that no node has data. */
+/* Returns true if the cluster has not yet recorded whose data the group uses, or has decided to start with an
+ * empty database. */
 static bool is_undecided(const struct data *d)
 {
         return d->want.serial == 0 || d->want.begin == DATA_EMPTY;
@@ -164,9 +171,12 @@ static void judge_copy(struct data *d)
                 d->is.data = DATA_COPY_STALE;
 }
 
-/* Returns true if haven-core's permission to write the marker applies to the current data. This is the case
- * if the data already has a valid marker, if haven-core has learned that the data was replaced, or if the
- * server is the authorized primary. */
+/* Returns true if the local data is known to be the group's data, so that haven-core's permission to write
+ * the marker (want.mark) applies to it. The permission could otherwise date from before the data was
+ * replaced. One of these conditions is enough:
+ * - The data already has a valid marker.
+ * - haven-core has withheld the permission at some time since the data was replaced (`seen_out`).
+ * - The server is the primary in a valid epoch. */
 static bool belongs(const struct data *d)
 {
         return d->is.data == DATA_COPY_MARKED || d->memory.seen_out ||
@@ -211,8 +221,8 @@ static enum data_step wait_to_lead(struct data *d, const char *why)
         return step;
 }
 
-/* Ends the epoch without having entered it, so that the cluster can assign the next epoch to another node at
- * once. */
+/* Declines the promotion because the local data is not up to date. Reports the epoch as ended, so that the
+ * cluster can assign the group to another node at once. */
 static enum data_step refuse_to_lead(struct data *d)
 {
         d->memory.led = d->want.epoch;
@@ -251,8 +261,9 @@ static enum data_step step_to_lead(struct data *d)
         return d->engine->lead(d);
 }
 
-/* Takes one step as a replica (K8). Ignores a desired state that is older than the one that named the current
- * primary, because returning to a former primary would discard acknowledged writes. */
+/* Takes one step as a replica. Records the version of the cluster state that names the primary, and ignores
+ * any desired state that is based on an older version (K8). Going back to a former primary would discard
+ * acknowledged writes. */
 static enum data_step step_to_follow(struct data *d)
 {
         struct data_memory *m = &d->memory;
@@ -275,7 +286,8 @@ static enum data_step step_to_follow(struct data *d)
                 text_copy(before, sizeof(before), m->followed);
                 text_copy(m->followed, sizeof(m->followed), w->document);
                 int r = save(d);
-                if (r != 0) { /* K8: the next iteration must try to save the version again. */
+                /* Restore the old value, so that the next iteration tries again to save the new one (K8). */
+                if (r != 0) {
                         text_copy(m->followed, sizeof(m->followed), before);
                         data_text(d, "cannot write the state file %s: %s", d->settings.memory,
                                   data_error_text(-r));

@@ -14,7 +14,7 @@ struct director;
 struct backend {
         const char *name; /* "ipvs" or "nft" */
         bool counts_bytes;
-        bool stands; /* can preload the table on a standby node */
+        bool stands; /* True if the backend can preload the table on a standby node. */
 
         /* Initializes the backend's state without touching the kernel. Called for every backend when the
          * director is created, including the backends that will not be used. */
@@ -22,19 +22,22 @@ struct backend {
         void (*free)(struct director *d);
         /* Prepares the selected backend on a node where the director might be started later. */
         void (*stand_by)(struct director *d);
-        /* Implements director_withdraw(). */
+        /* Removes the table of a standby director from the kernel, for director_withdraw(). */
         void (*withdraw)(struct director *d);
         /* Performs the next step of `d->task`. Called repeatedly until the task has ended. */
         void (*turn)(struct director *d);
-        /* Applies the farm's changes to the kernel, and verifies the table when that is due. Called when
-         * there is no task and the director is active or has a table on standby. */
+        /* Writes to the kernel the services whose desired state has changed (farm_next_changed()), and starts
+         * a verification of the whole table when one is due. Called between tasks, if the director is active
+         * or keeps a preloaded table on a standby node. */
         void (*tend)(struct director *d);
         /* Returns true while an asynchronous operation is running. No step is scheduled during that time, so
          * the backend must call director_turn_soon() when the operation ends. */
         bool (*busy)(const struct director *d);
-        /* Returns when tend() must next run for the backend's own purposes, or INSTANT_NEVER. */
+        /* Returns the time at which the backend itself needs tend() to run again, even if no server changes,
+         * or INSTANT_NEVER. */
         instant (*due)(const struct director *d);
-        /* Implements director_read(). Schedules a refresh if the result is more than a second old. */
+        /* Reads the director's services and their counters, for director_read(). `*ret_age` is the age of the
+         * result. If the result is more than a second old, a refresh is scheduled. */
         int (*read)(struct director *d, struct table *ret_table, size_t *ret_foreign, span *ret_age);
 };
 

@@ -29,7 +29,8 @@ static int put(struct changes *to, enum change_kind kind, const struct virtual_s
         return 0;
 }
 
-/* Appends the servers to add or update if `going` is false, and the servers to remove if it is true. */
+/* Compares the servers of one service, and appends the resulting changes to `to`. If `going` is false,
+ * appends only the additions and updates. If `going` is true, appends only the removals. */
 static int put_servers(struct changes *to, const struct virtual_service *wanted,
                        const struct virtual_service *actual, bool going)
 {

@@ -12,7 +12,8 @@
 #include <string.h>
 
 #define MEND_AGAIN span_s(3) /* retry delay after a failed update of the table */
-/* Retry delay on a standby node, and also the interval of the readiness check. */
+/* Delay before a failed update of the table is retried on a standby node. Also the interval of the readiness
+ * check, which tests whether a standby node could take over. */
 #define READY_AGAIN  span_s(25)
 #define SLOW_FAILURE span_s(12)
 #define TOLD_MOST    20 /* changes per batch that are logged individually */
@@ -225,8 +226,8 @@ void director_look(struct director *d)
         order(d, TASK_LOOK);
 }
 
-/* A stop that is in progress is restarted, because readiness determines whether the stop ends with a standby
- * table or with no table. */
+/* If a stop is in progress, a change of `ready` restarts it. A director that is ready keeps a standby table
+ * after the stop, and one that is not ready keeps no table, so the goal of the stop has changed. */
 void director_ready(struct director *d, bool ready, bool held)
 {
         bool released = d->released || !held;

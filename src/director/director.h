@@ -1,6 +1,9 @@
-/* A director (load balancer) on this machine. The director runs health checks on its real servers. While it
- * is active, it keeps the kernel's table (IPVS or nftables) consistent with its plan and the check results.
- * It is used by haven-core (src/resource/director.c) and by haven-ldirectord.
+/* A director (load balancer) on this machine. It is used by haven-core (src/resource/director.c) and by
+ * haven-ldirectord.
+ *
+ * A director works from a plan (plan.h), which lists the configured virtual services, real servers and health
+ * checks. Its farm (farm.h) tracks which of these servers are healthy. While the director is active, it keeps
+ * the kernel's load balancing table (IPVS or nftables) consistent with the plan and the check results.
  *
  * Health checks start as soon as the director is created, and run on standby nodes too, so a node that takes
  * over already knows which servers are healthy. On a node that is eligible to take over, the IPVS table is
@@ -54,9 +57,10 @@ struct director_setup {
         /* The director never runs on this node, so it starts neither health checks nor a sync daemon. */
         bool idle;
         enum director_backend backend;
-        bool masquerade; /* nftables: servers see the director as the client */
-        bool sweep;      /* also remove services that the director does not own */
-        bool leaves;     /* a stop keeps the services that have plan_service.stays set */
+        /* Nftables only: apply source NAT, so that servers see the director as the client. */
+        bool masquerade;
+        bool sweep;  /* also remove services that the director does not own */
+        bool leaves; /* When stopping, leave the services that have plan_service.stays set in the kernel. */
         director_event_fn *on_event;
         /* The following callbacks are optional. `serves` returns whether the configuration makes this node a
          * real server with the address `ip`. `on_change` reports a change that was made to the kernel's
@@ -86,9 +90,12 @@ void director_start(struct director *d);
 /* Removes the director's services from the table, or reduces them to their standby form. The result,
  * DIRECTOR_EV_STOPPED or DIRECTOR_EV_STOP_FAILED, is never reported before this function returns. */
 void director_stop(struct director *d);
-/* Sets whether the director might be started at any time, in which case its table is preloaded into the
- * kernel. Nothing is preloaded before the first call, or until a call has `held` false. `held` means that a
- * director from a previous process must first be adopted or stopped. */
+/* Tells the director whether this node is eligible to take over. If `ready` is true, the director might be
+ * started at any time, so it preloads its table into the kernel.
+ *
+ * `held` is true while a table that a previous process left still has to be adopted or stopped. The director
+ * preloads nothing until this function has been called with `held` false, or until the director has been
+ * started or stopped. */
 void director_ready(struct director *d, bool ready, bool held);
 /* Checks whether a previous process has left the table in the kernel. If so, the director adopts the table
  * and becomes active. The result is DIRECTOR_EV_PRESENT or DIRECTOR_EV_ABSENT. */
@@ -98,7 +105,8 @@ void director_look(struct director *d);
  * Returns the number of matching server entries in the plan. */
 size_t director_drain(struct director *d, const struct ip *ip, uint16_t port, bool drain);
 
-/* Raises the director's problems on this node, and starts its readiness check when that is due. */
+/* Reports to `to` any problems that the director has on this node. Also starts the periodic check of whether
+ * this standby node could take over, if that check is due. */
 void director_problems(struct director *d, const struct problem_sink *to);
 
 /* The remaining functions provide status information for operators. */
@@ -106,8 +114,8 @@ const char *director_name(const struct director *d);
 const struct plan *director_plan(const struct director *d);
 const struct farm *director_farm(const struct director *d);
 bool director_active(const struct director *d);
-/* Returns whether the farm might contain changes that are not in the kernel's table yet. The next iterations
- * of the event loop apply them. */
+/* Returns true if the kernel's table might not yet reflect the latest check results or commands. The next
+ * iterations of the event loop apply the pending changes. */
 bool director_is_behind(const struct director *d);
 /* Returns whether the director is on standby with its table preloaded into the kernel. */
 bool director_stands_by(const struct director *d);

@@ -11,8 +11,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Delay before check results are saved. Each save writes all results, and the results of a large farm tend to
- * change together. */
+/* Delay between a changed check result and saving the results to a file. Each save writes all results, and
+ * the results of many servers tend to change together, so the delay combines many changes into one write. */
 #define SAVE_AFTER span_ms(500)
 /* Upper bound for hashed check IDs. The range above it is left for IDs that are incremented after a
  * collision. */

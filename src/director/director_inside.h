@@ -48,7 +48,8 @@ struct director_ipvs {
                 PHASE_COMPARE,  /* compare with the desired table */
                 PHASE_MAKE,     /* apply the changes */
         } phase;
-        uint32_t order;    /* value of director.order to which the task state here belongs */
+        /* Copy of director.order. If the two differ, a new task has begun and this state must be reset. */
+        uint32_t order;
         struct table mine; /* keys of the services that the director owns */
         struct table seen; /* the kernel's table at the last full read, with counters */
         size_t read;       /* services of `actual` whose servers have been read */
@@ -56,8 +57,10 @@ struct director_ipvs {
         size_t made;
         size_t refused;
         char refusal[CHANGE_TEXT + IPVS_WHY];
-        bool known;        /* `actual` matches the kernel, barring outside changes */
-        bool brief;        /* the current task trusts `actual` and skips reading the table */
+        /* True if director.actual matches the kernel, unless another program has changed the table. */
+        bool known;
+        /* True if the current task trusts director.actual and skips reading the kernel's table. */
+        bool brief;
         int sync_error[2]; /* last error of each sync daemon, indexed by enum sync_role */
 };
 
@@ -65,9 +68,10 @@ struct director_nft {
         char table[280];
         char program[256];
         char digest[NFT_DIGEST]; /* digest of the table after the director's last change */
-        uint32_t generation;     /* the kernel's ruleset generation at that time; 0 if unknown */
-        bool known;              /* `actual` matches the kernel, provided that the digest is unchanged */
-        struct nft_job *job;     /* the running haven-nft call, or NULL */
+        uint32_t generation;     /* The kernel's counter of nftables changes at that time; 0 if unknown. */
+        /* True if director.actual matches the kernel for as long as the table's digest equals `digest`. */
+        bool known;
+        struct nft_job *job; /* the running haven-nft call, or NULL */
         enum nft_what what;
         uint32_t order; /* value of director.order when the job was started */
         instant asked;  /* when the counters were last requested */
@@ -88,13 +92,13 @@ struct director {
 
         bool active;
         bool ready;     /* the director might be started at any time */
-        bool released;  /* no director from a previous process is waiting to be adopted or stopped */
+        bool released;  /* True once no table from a previous process is waiting to be adopted or stopped. */
         bool standing;  /* not active, but the kernel might hold some of the director's services */
         struct own own; /* this machine's addresses when the standby table was last computed */
         /* Incremented for each task, so that the results of an earlier task can be recognized as stale. */
         uint32_t order;
         enum task task;
-        bool renewed;        /* the plan or the readiness has changed since the table was set up */
+        bool renewed;        /* True if the plan or `ready` has changed since the table was last set up. */
         struct table wanted; /* the table that the current task is to produce */
         /* Cached copy of the kernel's table. Between tasks, it contains only the director's own services. */
         struct table actual;
@@ -118,8 +122,9 @@ struct director {
 
         instant close_due; /* when to read the maintenance directories; INSTANT_NEVER if there are none */
         struct closing *closing;
-        bool commands;         /* at least one service has a fallback command */
-        unsigned char *told;   /* per service: last argument of its fallback command (enum told) */
+        bool commands; /* at least one service has a fallback command */
+        /* For each service, whether its fallback command last ran with "start" or "stop" (enum told). */
+        unsigned char *told;
         struct child *command; /* the running fallback command, or NULL */
 };
 
@@ -136,17 +141,17 @@ void director_begin(struct director *d, enum task task);
 void director_end(struct director *d, enum director_event event, const char *text);
 void director_failed(struct director *d, const char *text);
 void director_turn_soon(struct director *d);
-/* Sets `d->wanted` to the table that the current task must produce, in its active or standby form, from the
- * plan, the check results and the time. Empties the farm's queue of changed services. Returns 0 or
- * -ENOMEM. */
+/* Computes `d->wanted`, the table that the current task must produce, from the plan, the check results and
+ * the time. A director that is active or starting gets the full table, and any other gets the standby table.
+ * Also empties the farm's queue of changed services. Returns 0 or -ENOMEM. */
 int director_want(struct director *d);
 /* Returns whether the director maintains a table, either as the active director or on standby. */
 bool director_tends(const struct director *d);
-/* Checks that the kernel forwards packets for the table that has just been set up. Each new problem is
- * reported once. */
+/* Checks that IP forwarding is enabled if the table that has just been set up needs it. If not, notifies the
+ * operator, but does not repeat an unchanged message. */
 void director_look_at_forwarding(struct director *d);
-/* Returns whether a disabled forwarding sysctl would keep packets from a server of the table. If so, `text`
- * names the sysctl and the server. */
+/* Returns true if the table has a NAT server that clients cannot reach because IP forwarding is disabled.
+ * `text` then names the sysctl and the server. */
 bool director_forwarding_is_off(const struct table *table, char text[static DIRECTOR_SHUT_TEXT]);
 /* Logs changes that were made to the table, and passes them to the `on_change` callback. */
 void director_tell(const struct director *d, const struct changes *c);
@@ -163,8 +168,8 @@ void director_stop_checks(struct director *d, const struct number *old, size_t c
 /* Saves the check results if that is due, so that a restarted daemon does not begin with unknown results. */
 void director_save_checks(struct director *d);
 
-/* Sets up the ldirectord features for a new plan. Takes ownership of `told`, which has one byte per
- * service. */
+/* Prepares the maintenance directories and fallback commands of a new plan. Takes ownership of `told`, a
+ * zeroed array with one byte per service, which becomes `d->told`. */
 void director_take_manners(struct director *d, unsigned char *told);
 void director_end_manners(struct director *d);
 /* Rereads the maintenance directories if that is due, and takes servers into or out of maintenance

@@ -242,7 +242,7 @@ void director_take_manners(struct director *d, unsigned char *told)
                 close_known(d, false);
 }
 
-/* A fallback command that is still running is allowed to finish. */
+/* Frees the state of both features. A fallback command that is still running is allowed to finish. */
 void director_end_manners(struct director *d)
 {
         free(d->told);

@@ -388,10 +388,12 @@ size_t farm_next_changed(struct farm *f)
         return service;
 }
 
-/* Returns whether the server belongs in the table at all. A failed UDP server is removed even with
- * FAILED_QUIESCE, unless each packet is scheduled separately. A UDP client that keeps sending from one port
- * never opens a new connection, so it would stay with the failed server for as long as that server is in the
- * table. */
+/* Returns true if the server should have an entry in the table. A failed server normally keeps its entry,
+ * with weight 0, if the service uses FAILED_QUIESCE.
+ *
+ * In a UDP service, a failed server is removed even then. A UDP client that keeps sending from one port never
+ * opens a new connection, so it would stay with the failed server for as long as the entry exists. This does
+ * not apply if each packet is scheduled separately. */
 static bool stands(const struct plan_service *p, const struct server *s)
 {
         bool forgets = p->service.key.protocol != IPPROTO_UDP || (p->service.flags & SERVICE_ONE_PACKET);
@@ -416,8 +418,9 @@ int farm_service(const struct farm *f, size_t i, instant now, struct virtual_ser
                 struct real_server r = p->server[j].real;
                 if (!stands(p, &s->server[j]))
                         continue;
-                /* Below the quorum, the remaining servers would be overloaded. They keep their existing
-                 * connections, and the fallback server gets the new ones. */
+                /* If too few servers are healthy (fewer than `quorum`), the remaining ones would be
+                 * overloaded. Give them weight 0, so that they keep their existing connections while the
+                 * fallback server gets the new ones. */
                 r.weight = fallback ? 0 : weight_of(f, p, &p->server[j], &s->server[j], now);
                 error = service_add(ret_service, &r);
         }

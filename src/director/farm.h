@@ -1,12 +1,13 @@
-/* Tracks which real servers are healthy, and computes the desired kernel table from that state.
+/* A farm tracks which real servers of a director are healthy, and computes the desired kernel table from that
+ * state.
  *
  * This module performs no I/O. Its inputs are check results, drain requests and the time. After farm_new(),
  * it allocates only the results that it returns. Services, servers and checks are identified by their indexes
  * in the plan.
  *
- * A server that has no check result yet is used, unless it is marked USE_PROVEN. A director that takes over
- * must serve clients before its first checks complete, and those checks then detect any server that is
- * down. */
+ * A server that has no check result yet receives connections, because a director that takes over must serve
+ * clients before its first checks complete. Those checks then detect any server that is down. The exception
+ * is a server marked USE_PROVEN, which must pass its checks first. */
 #pragma once
 
 #include "base/instant.h"
@@ -30,11 +31,12 @@ struct farm *farm_new(const struct plan *plan);
 void farm_free(struct farm *f);
 const struct plan *farm_plan(const struct farm *f);
 
-/* Records the result of a health check. Returns true if a server changed state, in which case the caller must
- * process farm_next_changed(). */
+/* Records the result of a health check. Returns true if a server changed state. The caller must then update
+ * the services that farm_next_changed() returns. */
 bool farm_hear(struct farm *f, size_t check, enum verdict_state verdict, instant now);
-/* Adopts the state of the kernel's table, which must be sorted. A USE_PROVEN server that has a nonzero weight
- * there has evidently passed its checks under the program that added it. The server is therefore used until a
+/* Takes initial server states from `actual`, the kernel's current table, which must be sorted. A USE_PROVEN
+ * server normally gets no connections until its checks succeed. If such a server already has a nonzero weight
+ * in the kernel, it passed its checks under the program that added it. The server then stays in use until a
  * check fails. */
 void farm_find(struct farm *f, const struct table *actual);
 /* Limits the server that `check` probes to `percent` (0 to 100) of its weight. If several checks set a limit,

@@ -111,7 +111,8 @@ static int start(struct hook_run *run, char **argv, bool active)
         return child_start(&setup, &run->child);
 }
 
-/* A server that is drained or has not been checked yet keeps the state that was last reported. */
+/* Returns true if the hook's service or server is down. For a server that is drained or has not been checked
+ * yet, returns the state that the hook last reported, so that no command runs. */
 static bool is_down(const struct hook *hook, const struct farm *farm)
 {
         if (hook->server == SIZE_MAX)

@@ -1,8 +1,9 @@
 /* Runs the `on-up` and `on-down` commands (hooks) of a director's real servers and virtual services. The
  * director calls these functions from its event loop.
  *
- * Each hook remembers the state that its last command reported, and runs again when the farm differs from
- * that state. A change that is reversed while a command is running therefore causes no further command. */
+ * Each hook remembers whether it last reported "up" or "down". It runs a command whenever the current state
+ * of its server or service differs from that. If the state changes and changes back while a command is
+ * running, no further command is run. */
 #pragma once
 
 #include "director/farm.h"
@@ -15,7 +16,8 @@ struct hook {
         const struct plan_hooks *plan;
         size_t service, server; /* plan indexes; `server` is SIZE_MAX for the service's own hook */
         bool down;
-        bool is_new; /* a service whose first state has not been reported */
+        /* True for a virtual service whose hook has not run yet. Its first state is always reported. */
+        bool is_new;
 };
 
 struct hook_run {

@@ -13,8 +13,8 @@ struct drained {
         struct ip ip;
         uint16_t port; /* 0 matches every port */
 
-        /* The port was undrained although its whole address is drained. Such an entry follows the entry for
-         * the address in the list. */
+        /* True if this entry exempts one port from a drain of the whole address. Such an entry comes after
+         * the entry for the address in the list. */
         bool exception;
 };
 

@@ -46,7 +46,8 @@ struct kept {
         struct found found[FOUND_MAX];
 };
 
-/* --- the state file, with lines "user NAME SCOPE" and "found SCOPE SETTING VALUE" --- */
+/* The state file. A line "user NAME SCOPE" records a resource that needs the sysctls of SCOPE (an interface
+ * or "all"). A line "found SCOPE SETTING VALUE" records the original value of a sysctl. */
 
 static void kept_line(struct kept *k, const char *line)
 {

@@ -11,11 +11,12 @@
 #include <errno.h>
 #include <sys/stat.h>
 
-/* When a server is used. */
+/* The condition under which a server receives connections. */
 enum plan_use {
-        USE_CHECKED, /* unless its checks find it down */
-        USE_PROVEN,  /* only after its checks have found it up; always if it has no checks */
-        USE_ALWAYS,  /* regardless of its checks */
+        USE_CHECKED, /* The server is used unless a check finds it down. */
+        /* The server is used only after its checks have succeeded, or always if it has no checks. */
+        USE_PROVEN,
+        USE_ALWAYS, /* The server is used regardless of its checks. */
         USE_NEVER,
 };
 
@@ -27,12 +28,15 @@ struct plan_hooks {
 };
 
 struct plan_server {
-        struct real_server real; /* with its full weight */
+        struct real_server real; /* The table entry, with the configured weight. */
         enum plan_use use;
         size_t check_count;
-        size_t *check;            /* indexes into plan.check; all of these checks must pass */
-        uint16_t own_port;        /* configured port, which can differ from the table's; 0 means real.port */
-        struct plan_hooks *hooks; /* NULL if none; set only in the first service that uses the pool */
+        size_t *check; /* indexes into plan.check; all of these checks must pass */
+        /* The port as configured, which can differ from the port in the table; 0 means real.port. */
+        uint16_t own_port;
+        /* NULL if there are no hooks. If several services share a pool, only the first has its servers'
+         * hooks. */
+        struct plan_hooks *hooks;
 };
 
 /* What happens to a server that fails. */
@@ -57,11 +61,13 @@ struct plan_service {
          * comes up, followed by `fallback_words`. */
         char *fallback_command;
         char fallback_words[80]; /* for example "10.0.0.111:80 tcp" */
-        char *maintenance;       /* directory whose file names list servers that are down, or NULL */
-        bool stays;              /* the service stays in the table when haven-ldirectord stops */
-        size_t file;             /* index into plan.file; SIZE_MAX for haven's configuration */
-        size_t place;            /* position among the services of that file */
-        int line;                /* line number in that file, or in haven's configuration */
+        /* Maintenance directory, or NULL. A file in it that is named after a server takes that server out of
+         * use. */
+        char *maintenance;
+        bool stays;   /* the service stays in the table when haven-ldirectord stops */
+        size_t file;  /* index into plan.file; SIZE_MAX for haven's configuration */
+        size_t place; /* position among the services of that file */
+        int line;     /* line number in that file, or in haven's configuration */
 };
 
 /* A file's stat() data at the time when its contents were last read. */
@@ -116,8 +122,9 @@ const struct plan_service *plan_find(const struct plan *p, const struct virtual_
  * block. Returns 0, or a negative errno with a message in `why`, one line per faulty file. On failure, the
  * plan contains only its list of files, and must still be freed. */
 int plan_from_config(const struct config_director *d, struct plan *ret_plan, char why[static PLAN_WHY]);
-/* Like plan_from_config(), but reads no files. `plan`, `error` and `why` are the results of an earlier
- * plan_put_files(), and `plan` is completed in place. */
+/* Completes a plan whose ldirectord files have already been read, by adding the services from haven's
+ * configuration. Reads no files itself. `plan`, `error` and `why` must be the results of an earlier
+ * plan_put_files(). Returns the same results as plan_from_config(). */
 int plan_join(const struct config_director *d, struct plan *plan, int error, char why[static PLAN_WHY]);
 /* Returns whether the nftables backend supports every service with all of its servers. If not, `why`
  * describes the first unsupported service. */
@@ -139,7 +146,8 @@ struct plan_made {
         char why[PLAN_WHY];
         struct plan plan;
 };
-/* Takes the prebuilt plan if there is one that has not been taken yet. Otherwise calls plan_from_config(). */
+/* Moves the prebuilt plan `d->made` to `ret_plan`, and returns the result of building it. If there is no
+ * prebuilt plan, or it has already been taken, builds a new one with plan_from_config(). */
 int plan_take(const struct config_director *d, struct plan *ret_plan, char why[static PLAN_WHY]);
 
 /* --- ldirectord files --- */
@@ -160,8 +168,9 @@ int plan_put_files(struct plan *to, char *const *paths, char why[static PLAN_WHY
 /* Returns parser callbacks that resolve names locally, without DNS, and log warnings with the prefix `path`.
  * `path` must outlive the result. */
 struct ldirectord_lookup plan_lookup(const char *path);
-/* Returns whether the file's contents differ from those in the plan and are the same as at the previous call.
- * The second condition avoids reloading a file that is still being written. */
+/* Returns true if the file should be reloaded. That requires that its contents differ from those that the
+ * plan was built from, and that they have not changed since the previous call. The second condition avoids
+ * reloading a file that is still being written. */
 bool plan_file_changed(struct plan_file *f);
 /* Builds a plan that contains only copies of these file entries, without their text. Returns 0 or -ENOMEM.
  * The plan must be freed even on failure. */

@@ -99,9 +99,9 @@ int plan_file_text(const char *path, char **ret_text, uint32_t *ret_digest,
         return error;
 }
 
-/* Returns whether the file's ctime is old enough to be trusted. A second write within the same tick of the
- * file system's clock would not change the ctime, so the stat() data of a recently written file is not
- * cached. */
+/* Returns true if the file's ctime is old enough to detect the next write. A second write within the same
+ * tick of the file system's clock would not change the ctime. For a recently written file, the caller must
+ * therefore read the contents again instead of relying on stat(). */
 static bool is_settled(const struct stat *st)
 {
         struct timespec now;
@@ -188,8 +188,8 @@ static int find_port(void *user, const char *name, uint8_t protocol, uint16_t *r
         return 0;
 }
 
-/* Logs a parser warning. There is no `append` callback, because havend has its own log and does not write the
- * files that ldirectord.cf names. */
+/* Logs a parser warning. plan_lookup() sets no `append` callback, because havend has its own log and never
+ * writes the log files that ldirectord.cf names. */
 static void log_warn(void *user, int line, const char *text)
 {
         log_warning("director: %s:%d: %s", (const char *)user, line, text);
@@ -283,7 +283,8 @@ int plan_put_files(struct plan *to, char *const *paths, char why[static PLAN_WHY
                 int error = put_file(to, *paths, &mistake);
                 if (error)
                         add_mistake(*paths, &mistake, error, why);
-                /* Any other error takes precedence, because a missing file might exist on another node. */
+                /* Return -ENOENT only if no other error occurs. Callers treat a missing file as less serious,
+                 * because the file might exist on another node. */
                 if (!worst || worst == -ENOENT)
                         worst = error ? error : worst;
         }

@@ -6,8 +6,9 @@
 
 #include <string.h>
 
-#define LISTED_MAX     16            /* maximum number of services, and of servers, reported individually */
-#define FIRST_CHECK_US span_s(30).us /* grace period for the first check of USE_PROVEN servers */
+#define LISTED_MAX 16 /* maximum number of services, and of servers, reported individually */
+/* A service whose USE_PROVEN servers have no check result yet is not confirmed as down for this long. */
+#define FIRST_CHECK_US span_s(30).us
 
 static const struct problem_type virtual_service_down = {
         .code = "virtual-service-down",
@@ -182,8 +183,10 @@ static bool would_not_forward(const struct director *d, instant now, char text[s
         return blocked;
 }
 
-/* Starts the readiness check. With IPVS, the preloaded table already proves that the kernel supports it. With
- * nftables, a standby has no table, so the check only tests that haven-nft can read the ruleset. */
+/* Starts the readiness check, which tests whether this standby node could take over. The check always
+ * verifies that IP forwarding is enabled if it is needed. With IPVS, nothing else is tested, because the
+ * preloaded table proves that the kernel supports IPVS. With nftables, a standby node has no table, so the
+ * check verifies that the services are supported and that haven-nft can read the ruleset. */
 static void start_probe(struct director *d, instant now)
 {
         char why[PLAN_WHY];

@@ -41,8 +41,8 @@ struct real_server {
         /* Connection limits, or 0 for none. At `upper` connections, the server gets no new ones until the
          * number falls to `lower`. */
         uint32_t upper, lower;
-        /* The remaining fields are reported by the kernel. Differences in them are not changes. */
-        bool local; /* an old kernel reported a local server, so `forward` is unknown */
+        /* The remaining fields are only read from the kernel. They never cause an update of the table. */
+        bool local; /* An old kernel reported the server as local, which hides its real `forward` method. */
         uint32_t active, inactive, persistent;
         struct traffic traffic;
 };

@@ -12,7 +12,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define COLLECTS_MAX 16 /* Reread limit. No haven node writes fast enough to tear this many reads. */
+/* How often a node's records are reread while they are torn (partly written) and still changing. No haven
+ * node writes fast enough to disturb this many reads in a row. */
+#define COLLECTS_MAX 16
 
 /* --- Opening --- */
 
@@ -93,7 +95,8 @@ int area_write(const struct area *a, uint64_t at, const uint8_t *bytes, size_t n
         return 0;
 }
 
-/* Reads a record or a message. `length` determines the total length from the first block. */
+/* Reads a record or a message of variable length at offset `at`. Reads the first block, calls `length` on
+ * that block to get the total length, and then reads the rest. */
 static int read_piece(const struct area *a, uint64_t at, uint8_t *bytes,
                       size_t (*length)(const uint8_t block[static DISK_BLOCK]), size_t *ret_n)
 {
@@ -129,10 +132,12 @@ static bool any_torn(const struct disk_header *h, uint8_t node, const uint8_t *b
         return torn;
 }
 
-/* If both records are intact, one pass is enough: any write that finished before the pass began is one of the
- * two records, or is older. A torn record, however, may hide the fact that the other record has been
- * overwritten since it was read. In that case, both records are reread until two passes return the same
- * bytes. This is the "double collect" of Afek et al., "Atomic Snapshots of Shared Memory". */
+/* A node overwrites its two records alternately, possibly while this function reads them. If both records are
+ * intact, one pass is enough: every write that finished before the pass began is either one of the two
+ * records or older than they are. If one record is torn (partly written), the other record may have been
+ * overwritten after it was read, so the newest finished write could be missed. In that case both records are
+ * reread, until neither is torn or two passes in a row return the same bytes. This is the "double collect" of
+ * Afek et al., "Atomic Snapshots of Shared Memory". */
 int area_read_records(const struct area *a, const struct disk_header *h, uint8_t node, uint8_t *bytes,
                       size_t ret_n[static 2])
 {
@@ -194,7 +199,8 @@ static const struct mark {
 };
 
 #define CHUNK (64 * DISK_BLOCK)
-#define LOOK  (17 * DISK_BLOCK) /* Covers the last signature in `marks`. */
+/* Bytes to read from the start of the device, enough to include every signature in `marks`. */
+#define LOOK (17 * DISK_BLOCK)
 
 static bool has_mark(const struct area *a, char what[static AREA_TEXT])
 {

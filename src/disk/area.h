@@ -25,8 +25,9 @@ struct area {
 int area_open(struct area *a, const char *path, bool write, char why[static AREA_TEXT]);
 void area_close(struct area *a);
 
-/* Read or write exactly `n` bytes at offset `at`. Both must be multiples of DISK_BLOCK, and `bytes` must be
- * aligned to DISK_BLOCK. Return 0 or a negative errno, which is -ENODATA for a read past the end. */
+/* area_read() and area_write() transfer exactly `n` bytes at offset `at`. `n` and `at` must be multiples of
+ * DISK_BLOCK, and `bytes` must be aligned to DISK_BLOCK. Both functions return 0 or a negative errno, which
+ * is -ENODATA for a read past the end. */
 int area_read(const struct area *a, uint64_t at, uint8_t *bytes, size_t n);
 int area_write(const struct area *a, uint64_t at, const uint8_t *bytes, size_t n);
 
@@ -45,7 +46,8 @@ int area_read_records(const struct area *a, const struct disk_header *h, uint8_t
  * errno. */
 int area_read_mail(const struct area *a, uint8_t from, uint8_t to, uint8_t *bytes, size_t *ret_n);
 
-/* Returns true if the device contains foreign data, and describes that data in `what` (for example "an XFS
- * file system" or "a partition table"). Returns false if the device is blank up to the largest possible size
- * of an area, or begins with an arbiter header, even a damaged one. Reads up to 10 MB and writes nothing. */
+/* Checks whether initializing the device as an arbiter disk would destroy other data. Returns true if the
+ * device contains such data or cannot be read, and describes the finding in `what` (for example "an XFS file
+ * system" or "a partition table"). Returns false if the part of the device that haven could use is blank, or
+ * if the device begins with an arbiter header, even a damaged one. Reads up to 10 MB and writes nothing. */
 bool area_recognise(const struct area *a, char what[static AREA_TEXT]);

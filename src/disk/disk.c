@@ -23,8 +23,8 @@
 #define RETRY_MS     1000 /* Delay before haven-disk is restarted. */
 #define LEAVE_MS     60000
 #define SLOW_TICK_MS 250 /* How often a running operation is checked for a hang. */
-/* An operation that takes longer than this is reported to the operator. This limit affects no cluster
- * decision; those depend only on the leases. */
+/* If a disk operation takes longer than this, the disk is reported to the operator as not responding. The
+ * limit is only for reporting. Cluster decisions depend on the expiry of leases, not on this limit. */
 #define SILENCE_TOLD span_s(2)
 /* No votes are written in normal operation, so a periodic test write checks that the disk is still
  * writable. */
@@ -48,9 +48,11 @@ struct disk {
         instant began;   /* Start time of that operation, or of the process. */
         bool works, told, started;
         enum disk_fault fault; /* Why the disk does not work. */
-        bool vote_needed;      /* The latest request was not just ARBITER_WATCH. */
-        bool wrote_mail;       /* The current operation writes a packet. */
-        int write_error;       /* Result of the latest write of any type: 0 or a negative errno. */
+        /* The latest request asked for a vote or a lease renewal, rather than only for monitoring
+         * (ARBITER_WATCH). */
+        bool vote_needed;
+        bool wrote_mail; /* The current operation writes a packet. */
+        int write_error; /* Result of the latest write of any type: 0 or a negative errno. */
         instant write_test_due;
         uint8_t slots; /* Number of node slots on the disk, or 0 if not opened yet. */
         char text[AREA_TEXT + 64];
@@ -222,7 +224,8 @@ static bool operation_begin(struct disk *d)
         d->x->write_which = op.which;
         d->x->write_n = op.write ? (uint32_t)record_encode(d, &op.record) : 0;
         fill_mail(d);
-        /* Add the write test only to an operation whose result no request is waiting for. */
+        /* The periodic test write makes an operation slower. Add it only to an operation that writes nothing
+         * else and whose result no request is waiting for. */
         d->x->test_write = !op.write && !d->wrote_mail && !d->vote_needed && d->voter.usable &&
                            d->voter.op.question.ask == ARBITER_NOTHING &&
                            instant_reached(now, d->write_test_due);
@@ -340,8 +343,8 @@ static enum disk_fault classify(const struct disk *d, const struct voter_result 
         return DISK_FAULT_CONTENT;
 }
 
-/* Records the result of the operation's write, and schedules the next write test. Any write counts as a
- * test. */
+/* Records whether the writes of the finished operation succeeded, and schedules the next test write. A real
+ * write (a record or a packet) also shows whether the disk is writable, so it postpones the test write. */
 static void record_writes(struct disk *d)
 {
         const struct exchange *x = d->x;

@@ -28,8 +28,8 @@ struct disk_setup {
         struct disk_keys keys;
         /* The callbacks may call disk_ask() and disk_mail(), but not disk_free().
          *
-         * `on_answer` delivers the answer to the latest request, which was issued at `asked`. `a` and its
-         * document are valid only during the call. */
+         * `on_answer` delivers the answer to the latest request, which was issued at time `asked`. The answer
+         * `a`, including the replicated state that it points to, is valid only during the call. */
         void (*on_answer)(void *user, const struct arbiter_answer *a, instant asked, const char *text);
         /* Delivers a packet from node `from`, once per packet. If NULL, packets are ignored. */
         void (*on_mail)(void *user, uint8_t from, const uint8_t *bytes, size_t n, instant received);
@@ -41,9 +41,9 @@ struct disk_setup {
 /* Creates the arbiter without accessing the disk. Copies the strings in `setup`. Returns 0 or a negative
  * errno. */
 int disk_new(const struct disk_setup *setup, struct disk **ret_disk);
-/* Starts haven-disk. Call this only when this node's number is certain, so that the node cannot write into
- * the area of another node. Further calls have no effect. A failure to start the process is reported through
- * `on_state`. */
+/* Starts haven-disk. The node's number (`self`) selects the part of the disk that this node writes. Call this
+ * function only when that number is certain, because a wrong number would overwrite the data of another node.
+ * Further calls have no effect. A failure to start the process is reported through `on_state`. */
 void disk_start(struct disk *d);
 /* Returns the number of nodes that the disk has room for, or 0 if the disk has not been opened yet. */
 uint8_t disk_slots(const struct disk *d);

@@ -30,8 +30,10 @@ struct disk {
         struct exchange *x;
         struct area area;
         uint8_t self;
-        uint8_t node_count; /* Nodes that this node knows. Their messages are read. */
-        /* Slots on the disk. All their records are read, because another node may know more nodes. */
+        /* Number of nodes in this node's configuration. Only the messages from these nodes are read. */
+        uint8_t node_count;
+        /* Number of node slots on the disk. The records of all slots are read, because another node's
+         * configuration may already list more nodes than `node_count`. */
         uint8_t slots;
 };
 
@@ -104,7 +106,8 @@ static void operate(struct disk *d)
         x->read_began_us = instant_now().us;
         x->read_error = read_all(d);
         x->read_ended_us = instant_now().us;
-        /* The read has just verified the header, so the device has not been put to another use. */
+        /* Do the test write only after a successful read. That read has verified the header, so the write
+         * cannot damage a device that has since been put to another use. */
         if (x->test_write && !x->read_error)
                 x->test_error = area_write(&d->area, DISK_SCRATCH, zeros, sizeof(zeros));
 }

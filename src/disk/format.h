@@ -2,7 +2,7 @@
  *
  *     0                  header block, which identifies the cluster
  *     DISK_SCRATCH       a block for test writes, which is never read
- *     DISK_AREA_START    areas of node 0, node 1, ... (in sorted membership order), DISK_AREA bytes each:
+ *     DISK_AREA_START    areas of node 0, 1, ... (index in the replicated state), DISK_AREA bytes each:
  *         record 0, record 1     the node's ballot or lease renewal; written alternately, so that a
  *                                torn write leaves the previous record intact
  *         mail to node 0, 1, ... the latest packet for that node (the disk as a heartbeat link)
@@ -39,7 +39,9 @@
 #define DISK_KEYS_MAX     2
 
 struct disk_header {
-        uint8_t uuid[DISK_UUID]; /* Invalidates the records from an earlier initialization of the disk. */
+        /* Identifies this initialization of the disk. Each record repeats the UUID, so records left over from
+         * an earlier initialization are rejected. */
+        uint8_t uuid[DISK_UUID];
         char cluster[DISK_CLUSTER];
         uint8_t node_count;
         uint64_t made; /* Creation time in seconds since 1970, for information only. */
@@ -59,8 +61,9 @@ struct disk_record {
         uint32_t term;
         struct version version; /* Version of `document`. */
         uint64_t written;       /* Seconds since 1970, for information only. */
-        /* How long a reader must wait before overriding this record. Stored in milliseconds, rounded up. 0
-         * means the cluster's failure timeout. */
+        /* How long the other nodes must wait, after they have seen this record change, before they may
+         * override it and take over. Stored in milliseconds, rounded up. 0 means the cluster's failure
+         * timeout. */
         span promise;
         uint16_t document_n;
         /* The replicated state from document_encode(). After decoding, this points into the input buffer. */
@@ -77,7 +80,8 @@ enum disk_refusal {
         DISK_BAD,      /* A field has an invalid value. */
 };
 const char *disk_refusal_text(enum disk_refusal refusal);
-/* Returns the stable value of "state" in `haven disk show --json`. */
+/* Returns the name of `refusal` for the "state" field of `haven disk show --json`. Scripts depend on these
+ * names, so they must not change. */
 const char *disk_refusal_name(enum disk_refusal refusal);
 
 /* The keys that authenticate records, derived from the secrets in the key file and the cluster name. The
@@ -90,7 +94,8 @@ struct disk_keys {
 void disk_key_derive(const uint8_t secret[static DISK_KEY], const char *cluster,
                      uint8_t ret_key[static DISK_KEY]);
 
-/* Return the byte offset of a node's record (`which` is 0 or 1), and of its message to another node. */
+/* disk_record_place() returns the byte offset on the disk of a node's record (`which` is 0 or 1).
+ * disk_mail_place() returns the offset of the message from one node to another. */
 uint64_t disk_record_place(uint8_t node, unsigned which);
 uint64_t disk_mail_place(uint8_t from, uint8_t to);
 

@@ -73,8 +73,8 @@ static uint32_t known_term(const struct disk_voter *v)
         return own > others ? own : others;
 }
 
-/* Returns a time after which no node, including this one, has renewed its lease. Any renewal would have
- * changed a record. */
+/* Returns the latest time at which any node, including this one, can have renewed its lease. This is the time
+ * at which a record was last seen to change, because every renewal changes a record. */
 static instant last_change(const struct disk_voter *v)
 {
         instant at = INSTANT_LONG_AGO;
@@ -84,10 +84,13 @@ static instant last_change(const struct disk_voter *v)
         return at;
 }
 
-/* Returns true if another node is an active leader, which must not be challenged. A leader's next renewal is
- * due after one interval and then takes as long as an operation. If the leader's promise is longer than the
- * failure timeout, the leader counts as active for at least the difference, because no node could take over
- * sooner anyway. */
+/* Returns true if another node has renewed its lease so recently that it still counts as the active leader.
+ * This node must not write a ballot against such a leader.
+ *
+ * "Recently" means within the longest of three times. The first is the election timeout. The second is the
+ * time in which the leader's next renewal should become visible: one interval plus two disk operations. The
+ * third is the amount by which the `promise` in the leader's record exceeds the failure timeout; a ballot
+ * before that time would not let this node take over any sooner. */
 static bool leader_is_near(const struct disk_voter *v, const struct arbiter_question *q, instant now)
 {
         span near = span_max(q->election, span_add(v->interval, span_times(v->took, 2)));
@@ -101,8 +104,9 @@ static bool leader_is_near(const struct disk_voter *v, const struct arbiter_ques
         return false;
 }
 
-/* Returns how much longer the records of other nodes must not be overridden. This node's own promise binds it
- * for no longer than the failure timeout, and is left out. */
+/* Returns how much longer this node must wait before it may override the records of the other nodes. Each
+ * record forbids this for the time `promise` after its last change. This node's own record is skipped,
+ * because for its own earlier lease the node never has to wait longer than the failure timeout. */
 static span promised(const struct disk_voter *v, instant now)
 {
         span left = SPAN_ZERO;
@@ -135,7 +139,8 @@ static void note_document(struct disk_voter *v, const struct disk_record *r)
         v->newest_readable = document_decode(r->document, r->document_n, &v->newest_document) == 0;
 }
 
-/* Resumes from the record that an earlier incarnation of this node wrote. */
+/* Initializes this node's state from its own record on the disk, which an earlier run (incarnation) of this
+ * node wrote. The next write continues the sequence numbers and goes to the other one of the two records. */
 static void take_over_own(struct disk_voter *v, const struct disk_record *r, unsigned which, instant ended)
 {
         remember(&v->of[v->self], r);
@@ -155,7 +160,8 @@ static bool observe_own(struct disk_voter *v, const struct voter_result *result)
 
         if (there)
                 note_document(v, r);
-        /* Until this incarnation has written, the last write of an earlier incarnation may still arrive. */
+        /* Until this incarnation has written a record, adopt the record on the disk at every read, because
+         * the last write of an earlier incarnation may reach the disk late. */
         if (!v->written) {
                 if (there)
                         take_over_own(v, r, result->found[v->self].which, result->read_ended);
@@ -182,8 +188,8 @@ static void observe(struct disk_voter *v, uint8_t node, const struct voter_resul
                        (!p->there || p->seq != r->seq || p->writer.boot != r->writer.boot ||
                         p->writer.core != r->writer.core);
 
-        /* Any change counts, whatever its content, and may have happened as late as the end of this read
-         * (rule 21). */
+        /* Treat every change of a record, whatever its content, as a possible lease renewal. Assume the
+         * latest time at which the change can have happened, which is the end of this read (rule 21). */
         if (!v->ready || changed)
                 p->changed = result->read_ended;
         if (!changed)
@@ -214,7 +220,8 @@ static bool observe_all(struct disk_voter *v, const struct voter_result *result)
 
 /* --- Deciding --- */
 
-/* Returns the reason why the records read so far rule out the requested term, or NULL if they do not. */
+/* Checks whether the records read so far forbid this node to be elected, or to stay leader, in the term of
+ * request `q`. Returns the reason as a message, or NULL if nothing forbids it. */
 static const char *obstacle(const struct disk_voter *v, const struct arbiter_question *q)
 {
         if (others_term(v) >= q->term || v->of[v->self].term > q->term)
@@ -290,8 +297,9 @@ bool disk_voter_begin(struct disk_voter *v, instant now, struct voter_operation 
                 }
                 v->question.ask = ARBITER_NOTHING;
         } else if (v->reseal && v->usable) {
-                /* Rewrite the record unchanged under the new key. Other nodes take a rewritten renewal for a
-                 * new one, which only makes them wait longer. */
+                /* The cluster key is being rotated, so write this node's record again with the same content
+                 * and the new key. If the record is a renewal, the other nodes mistake it for a new renewal.
+                 * That is safe, because it only makes them wait longer before they take over. */
                 v->op.wrote = true;
                 make_record(v, v->of[v->self].kind, v->of[v->self].term);
                 v->op.record.promise = v->of[v->self].promise;
@@ -359,8 +367,9 @@ bool disk_voter_done(struct disk_voter *v, const struct voter_result *result,
                 .ask = q->ask, .term = q->term, .known = known_term(v), .stored = v->newest};
         ret_answer->yes = judge(v, result, ret_answer);
         if (q->ask == ARBITER_RENEW && !v->op.wrote)
-                /* A renewal that was not written before the read is invalid, even if the obstacle has since
-                 * disappeared. */
+                /* No renewal was written, because obstacle() forbade it when the operation began. Without a
+                 * write before the read the lease is not renewed, even if obstacle() has no objection after
+                 * the read. */
                 ret_answer->yes = false;
         if (version_compare(v->newest, q->newest) > 0 && v->newest_readable)
                 ret_answer->document = &v->newest_document;

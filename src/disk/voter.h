@@ -3,22 +3,26 @@
  *
  * This is Disk Paxos (Gafni and Lamport, "Disk Paxos", 2003) with a single disk. Each node writes its own
  * record and then reads the records of all others. If two nodes do this concurrently, at least one of them
- * sees the other's write. This provides the guarantees that cluster/arbiter.h requires:
+ * sees the other's write. This provides the guarantees that cluster/arbiter.h requires for its two main
+ * requests:
  *
- * VOTE: The node writes a ballot for the term and then reads. The ballot fails if another node's record has
- * the same or a higher term (rules.md rule 21). Any change to a record resets the age of the vote.
+ * VOTE: A candidate for leader writes a ballot for the election's term, and then reads. The ballot fails if
+ * another node's record has the same or a higher term (rules.md rule 21). The answer also gives an age, which
+ * is the time since any lease can last have been renewed. To be safe, every change to a record counts as a
+ * renewal and resets that age.
  *
- * RENEW: The node writes a renewal and then reads. The renewal fails under the same condition. The lease
- * starts before the write, but is valid only after the read, because a candidate whose ballot reached the
- * disk first may not have seen the renewal.
+ * RENEW: The leader writes a renewal of its lease, and then reads. The renewal fails under the same condition
+ * as a ballot. The new lease period is counted from before the write. The leader may rely on the lease only
+ * after the read, however, because a candidate whose ballot reached the disk first may not have seen the
+ * renewal.
  *
  * Each record also carries the node's latest copy of the replicated state ("document"), and the newest copy
  * on the disk wins (rule 22).
  *
  * This module makes no system calls, reads no clock and allocates no memory. The caller (disk.c in
  * haven-core) performs one operation at a time: at most one write, followed by a read of all records. The
- * caller must report the result before it begins the next operation. It must also ensure that any operation
- * of an earlier incarnation of this node has ended before the first one begins. */
+ * caller must report the result before it begins the next operation. Before the first operation, the caller
+ * must ensure that no operation of an earlier run (incarnation) of this node is still in progress. */
 #pragma once
 
 #include "base/instant.h"
@@ -38,10 +42,12 @@ struct voter_peer {
         enum disk_kind kind;
         struct version version;
         uint64_t written;
-        /* The latest time at which the record can have changed. Unknown before the first read. */
+        /* When a read last found the record changed; the actual write was no later than this. The first read
+         * counts as a change, because the record's age is unknown then. */
         instant changed;
         instant renewed; /* When a new renewal was last seen, or INSTANT_LONG_AGO. */
-        span promise;    /* How long the record must not be overridden; 0 means the failure timeout. */
+        /* How long after `changed` other nodes must not override the record; 0 means the failure timeout. */
+        span promise;
 };
 
 struct disk_voter {
@@ -50,8 +56,11 @@ struct disk_voter {
         struct incarnation writer;
         span interval; /* Time between reads while there is no request. */
 
-        bool ready; /* All records have been read once, so this node's own is known. */
-        /* of[self] is this node's last write that is known to be on the disk. */
+        /* The first valid read of all records is complete. No request is processed before that, because the
+         * node must first know its own record. */
+        bool ready;
+        /* The record of each node. For this node, `of[self]` is the last write that is known to have reached
+         * the disk. */
         struct voter_peer of[DISK_NODES_MAX];
         bool written;        /* This incarnation has attempted a write. */
         bool reseal;         /* This node's records must be rewritten with the current key. */

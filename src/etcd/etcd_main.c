@@ -43,19 +43,22 @@ struct key {
 struct asker {
         CURL *curl;
         struct curl_slist *require_leader;
-        /* The normal key, and the "quiet" key for renewals by reading (cluster/register.h). */
+        /* key[0] is the normal key. key[1] is the "quiet" key, which holds the value instead while the leader
+         * renews its lease by reading rather than writing (cluster/register.h). */
         struct key key[2];
         char end64[300]; /* End of the key range that covers both keys. */
         struct file ca, cert, cert_key;
-        int endpoint_count, endpoint; /* `endpoint` is tried first, because it answered last. */
+        /* `endpoint` is the index of the endpoint to try first, which is the one that answered last. */
+        int endpoint_count, endpoint;
         char **endpoints;
         size_t n;
         char answer[ANSWER_MAX];
         int64_t seen_revision; /* Revision of the current value, or -1 before the first read. */
         time_t looked;         /* Time of the last check for the NOSPACE alarm. */
         struct etcd_request request;
-        /* The request is sent as a compare-and-swap. A swap against a revision that this process has not read
-         * becomes a plain read, which looks like a failed swap. */
+        /* True if the current request is sent as a compare-and-swap. A swap needs the expected value as well
+         * as the expected revision. If this process has not read that revision, it sends a plain read
+         * instead, and haven-core sees the result as a failed swap. */
         bool swapping;
         struct etcd_reply reply;
 };
@@ -192,9 +195,9 @@ static json_t *both_keys(const struct asker *a)
         return json_pack("{s:s,s:s}", "key", a->key[0].name64, "range_end", a->end64);
 }
 
-/* Adds the conditions under which `k` is unchanged. The value is compared as well as the revision, because an
- * etcd that was restored from a backup reuses revision numbers. A key that does not exist has the
- * modification revision 0. */
+/* Appends to `conditions` the transaction conditions that hold only if key `k` has not changed since it was
+ * read. The value is compared as well as the revision, because an etcd that was restored from a backup reuses
+ * revision numbers. A key that does not exist has the modification revision 0. */
 static void compare(json_t *conditions, const struct key *k)
 {
         char revision[24];
@@ -256,8 +259,8 @@ static void prepare(struct asker *a, const char *url, const char *body, long tim
         curl_easy_setopt(c, CURLOPT_NOSIGNAL, 1L);
         curl_easy_setopt(c, CURLOPT_NOPROXY, "*");
         curl_easy_setopt(c, CURLOPT_TCP_NODELAY, 1L);
-        /* With this header, a member without a quorum reports "no leader" instead of letting the request time
-         * out. */
+        /* This HTTP header makes an etcd member that has lost its quorum report "no leader" at once, instead
+         * of letting the request time out. */
         if (a->request.op == ETCD_LOOK)
                 curl_easy_setopt(c, CURLOPT_HTTPHEADER, a->require_leader);
         if (a->ca.blob.data)
@@ -292,8 +295,9 @@ static json_t *post(struct asker *a, const char *path, const char *body, long ti
         return NULL;
 }
 
-/* Fails if etcd has raised its NOSPACE alarm. Nothing is written in normal operation, so a full etcd would
- * otherwise go unnoticed until its vote is needed. */
+/* Checks whether etcd is full (NOSPACE alarm), and returns an error if it is. The check is made only for
+ * ETCD_LOOK requests, and is not repeated for LOOK_EACH_S seconds after it has passed. haven stores nothing
+ * in etcd in normal operation, so a full etcd would otherwise go unnoticed until its vote is needed. */
 static int look_whether_full(struct asker *a, long timeout_ms)
 {
         const json_t *error;
@@ -327,8 +331,9 @@ static int ask_endpoint(struct asker *a, const char *body, long timeout_ms)
         return error ? error : look_whether_full(a, timeout_ms);
 }
 
-/* Performs the current request, trying each endpoint at most once. A swap whose response was lost may have
- * been executed. The retry then finds a different revision and returns the current value. */
+/* Performs the current request, trying each endpoint at most once. Repeating a swap on the next endpoint is
+ * safe even if the first attempt was executed and only its response was lost: the second attempt then finds a
+ * different revision, changes nothing and returns the current value. */
 static void ask(struct asker *a)
 {
         a->swapping = (a->request.op == ETCD_SWAP || a->request.op == ETCD_SWAP_QUIET) &&
@@ -377,9 +382,9 @@ static int load(const char *path, struct file *f)
         return 0;
 }
 
-/* Computes the base64 names of both keys and the end of their range. The quiet key sorts directly after the
- * normal key, except for names that continue with a character below '!'. The range ends directly after the
- * quiet key. */
+/* Computes the base64 names of both keys, and the end of a key range that covers both. The quiet key is the
+ * normal key with '!' appended, so few other keys can sort between the two. The range end is exclusive; it is
+ * the quiet key followed by a NUL byte, which is the next possible key. */
 static void name_keys(struct asker *a, const char *key)
 {
         char name[200];

@@ -4,13 +4,16 @@
 #include "cluster/register.h"
 
 #define ETCD_FD 3 /* Descriptor of the socket in haven-etcd. */
-/* The suffix of the "quiet" key, which holds the value while the leader renews its lease by reading
- * (cluster/register.h). A cluster name cannot contain this character. */
+/* The suffix that turns the name of the normal etcd key into the name of the "quiet" key. The value is moved
+ * to the quiet key while the leader renews its lease by reading rather than writing (cluster/register.h). A
+ * cluster name cannot contain this character, so the quiet key cannot be the key of another cluster. */
 #define ETCD_QUIET "!"
 
 enum etcd_op {
         ETCD_READ,
-        ETCD_LOOK, /* A read in normal operation. Fails if etcd is full, because it could not vote. */
+        /* A periodic read while etcd's vote is not needed. Unlike ETCD_READ, it fails if etcd is full,
+         * because a full etcd could not store a vote. */
+        ETCD_LOOK,
         ETCD_SWAP,
         ETCD_SWAP_QUIET, /* A compare-and-swap that writes the quiet key. */
         ETCD_TEST_WRITE  /* A transaction that etcd must authorize and commit, but that changes nothing. */
@@ -30,9 +33,10 @@ struct etcd_reply {
         uint32_t id;
         enum etcd_result result; /* A swap that finds another revision returns ETCD_VALUE. */
         int64_t revision;        /* Revision of the key, or 0 if neither key exists. */
-        bool quiet;              /* ETCD_VALUE: only the quiet key exists. */
-        char text[160];          /* The error for ETCD_FAILED; otherwise the endpoint that answered. */
-        bool full;               /* ETCD_FAILED: etcd has raised its NOSPACE alarm. */
+        /* For ETCD_VALUE: the value comes from the quiet key, because the normal key does not exist. */
+        bool quiet;
+        char text[160]; /* The error for ETCD_FAILED; otherwise the endpoint that answered. */
+        bool full;      /* For ETCD_FAILED: the cause is that etcd is full (NOSPACE alarm). */
         uint32_t n;
         uint8_t bytes[REGISTER_BYTES_MAX];
 };

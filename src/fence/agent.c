@@ -279,8 +279,8 @@ static char *read_output(const struct agent_call *call)
         return output;
 }
 
-/* Returns whether a line of the list begins with the name, followed by one of the delimiters or by the end of
- * the list. */
+/* Returns whether a line of `list`, the output of the action "list", begins with `name`. Case is ignored. The
+ * name must be followed by one of the `delimiters` or by the end of the list. */
 static bool is_listed(const char *list, const char *name, size_t length, const char *delimiters)
 {
         for (const char *line = list; *line; line += strcspn(line, "\n"), line += *line == '\n')
@@ -388,11 +388,12 @@ static int input_make(const struct agent *a, enum agent_action action)
         return fd;
 }
 
-/* A shell script that verifies that each disk is reserved. $0 is the tool, and $1 is the list of disks.
+/* A shell script that verifies that each disk has a SCSI reservation. $0 is the query tool, and $1 is the
+ * list of disks.
  *
- * fence_scsi and fence_mpath report "off" for any key that is not registered, but that stops no writes unless
- * the disk is also reserved. The query is tried twice, because the first command after a change can fail with
- * a SCSI unit attention. */
+ * This is needed because fence_scsi and fence_mpath report a node as "off" whenever its key is not
+ * registered. A missing key blocks the node's writes only if the disk is also reserved. Each query is tried
+ * twice, because the first command after a change can fail with a SCSI unit attention. */
 static const char verify_reservation[] =
         "set -f; IFS=', '; for disk in $1; do"
         " answer=$(\"$0\" -i -r -d \"$disk\" 2>/dev/null) || answer=$(\"$0\" -i -r -d \"$disk\") || exit 1;"

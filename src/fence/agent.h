@@ -33,12 +33,15 @@ struct agent {
         unsigned uid, gid; /* used if `as_user` is set */
         span timeout;
         bool confirm, on_again;
-        bool proves;          /* a successful "off" needs no status query (poison pill) */
+        /* a successful "off" is proof enough, and needs no status query (true for a poison pill) */
+        bool proves;
         bool readiness_check; /* the call is a periodic check, not part of fencing */
         bool must_list;       /* the device is used only if it lists the node */
-        bool may_omit;        /* it is normal that the device does not list the node */
+        bool may_omit;        /* it is no fault if the device does not list the node (setting `list-nodes`) */
         bool resets;          /* AGENT_OFF restarts the node */
-        bool unfences;        /* AGENT_ON may be run only by the node itself */
+        /* The device fences by cutting access to storage. Only the fenced node itself may run AGENT_ON, to
+         * unfence itself. */
+        bool unfences;
         int level;
         char plugin[256]; /* name of the STONITH plugin; "" for an ordinary fence agent */
         char plug[256];   /* the device's names for the node, separated by commas */
@@ -48,7 +51,8 @@ struct agent {
 };
 
 struct fencer_pill;
-/* Lists the program, password file and user that the device needs, for known.h. */
+/* Stores in *ret_needs the program, the password file and the user that device `f` needs. The result is the
+ * key under which known.h caches them. */
 void agent_needs(const struct config_fence *f, const struct fencer_pill *pill, struct known_needs *ret_needs);
 /* Prepares the calls of device `f` for `node`, except for the password and the user, which agent_complete()
  * adds. `pill` is NULL if this node cannot write poison pills. Returns 0, or a negative errno with the error

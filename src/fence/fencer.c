@@ -14,8 +14,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define LEVELS       9
-#define STATUS_TRIES 5 /* a power supply takes a moment to turn off */
+#define LEVELS 9
+/* Number of status queries before a device counts as still on. A power supply takes a moment to turn off. */
+#define STATUS_TRIES 5
 #define STATUS_PAUSE span_s(1)
 #define LOOK_EVERY   span_s(20)
 /* How long fencing waits for the password files to be read again. After that, it uses the cached values. */
@@ -92,8 +93,10 @@ static void job_end(struct job *j)
         uv_close((uv_handle_t *)&j->timer, on_closed);
 }
 
-/* Returns whether the device may be switched on again. A device of a failed level must not boot a node that
- * the successful level keeps off with `action = off`. */
+/* Returns whether a device that was switched off may be switched on again. This requires `action = reboot`,
+ * and a device that does not merely isolate the node. There is a further condition for a device of a failed
+ * level: if the level that succeeded keeps the node off (`action = off`), the device must stay off too,
+ * because it could boot the node. */
 static bool may_switch_on(const struct job *j, const struct device *d)
 {
         for (size_t i = 0; d->agent.level != j->level && i < j->count; i++) {
@@ -207,8 +210,9 @@ static void verify_reservations(struct job *j)
         step_later(j, SPAN_ZERO);
 }
 
-/* Evaluates the devices' lists. A level needs all of its devices, because one that does not list the node may
- * be the node's second power supply with a wrong label. */
+/* Checks that each device of the level that was asked for its list of nodes has listed this node, and fails
+ * the level otherwise. It would be unsafe to just skip such a device: it may control the node's second power
+ * supply under a wrong label, and the node would then keep running. */
 static void after_list(struct job *j)
 {
         bool failed = false;
@@ -332,7 +336,7 @@ static const char *describe_outcome(const struct device *d, char *text, size_t s
         return "device left off";
 }
 
-/* Describes what a device has done that was switched off although its level failed. */
+/* Describes the state of a device that was switched off as part of a level that then failed. */
 static void describe_leftover(const struct device *d, char *text, size_t size)
 {
         if (d->agent.resets)
@@ -371,7 +375,8 @@ static void after_on(struct job *j)
                         continue;
                 if (d->agent.level == j->level) {
                         const char *summary = describe_outcome(d, what, sizeof(what));
-                        /* The summary prefers a device that stays off. */
+                        /* The node has only one summary. If several devices differ, show one that was not
+                         * powered on again. */
                         if (!f->outcome[j->node] || !d->power || d->result != AGENT_DONE)
                                 f->outcome[j->node] = summary;
                 } else {
@@ -432,8 +437,8 @@ static void step(uv_timer_t *timer)
 
 /* --- Passwords and users of the devices --- */
 
-/* Returns whether a device still needs a password or user that has never been read, and has not reached its
- * timeout. */
+/* Returns whether fencing must keep waiting for the worker thread. That is the case if some device needs a
+ * password or user that is not in the cache at all, and that device's timeout has not expired yet. */
 static bool must_wait(const struct job *j)
 {
         span waited = span_between(j->asked, instant_now());
@@ -473,8 +478,8 @@ static void on_known(void *user)
                         go(f->job[i]);
 }
 
-/* Starts to read what the devices need. If no memory or thread is available, the cached values stay in
- * use. */
+/* Starts to read the passwords, users and programs of all fence devices into the cache (known.h). If no
+ * memory or thread is available, the cached values stay in use. */
 static void look(struct fencer *f, const struct config *c)
 {
         const struct fencer_pill *pill = f->has_pill ? &f->pill : NULL;

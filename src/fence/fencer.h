@@ -1,11 +1,13 @@
 /* Fences a node and verifies the result. The fencer runs in haven-core's event loop. The decision to fence a
  * node is made elsewhere.
  *
- * The node's devices are tried level by level:
+ * Each fence device has a level. The devices of one level act together, for example on the two power supplies
+ * of a node. The levels are tried in ascending order, with these steps:
  *
- * 1. Each device that must list the node is asked for its list. If one omits the node, the level fails.
+ * 1. Devices that report which nodes they control are asked for that list. If one omits the node,
+ *    the level fails.
  * 2. All devices of the level are switched off.
- * 3. The devices confirm "off" by a status query, and any SCSI reservations are verified.
+ * 3. Devices with `confirm = yes` confirm "off" by a status query. Any SCSI reservations are verified.
  * 4. Success is reported immediately.
  * 5. With `action = reboot`, a device is switched on again if its agent's metadata shows that it switches
  *    power (metadata.h).
@@ -32,9 +34,11 @@ struct fencer_pill {
         struct disk_keys keys;
 };
 
-/* Reports the result of fencing. `off` is true if the node is certainly fenced. `asked` is when the
- * confirming status query was started, or the action "off" if the devices have no status query. `text`
- * describes how the node was fenced, or why it was not. */
+/* Reports the result of fencing. `off` is true if the node is certainly fenced. `text` describes how the node
+ * was fenced, or why it was not.
+ *
+ * `asked` is the time at which the status query that confirmed the fencing was started. If the devices have
+ * no status query, it is the time at which the action "off" was started. */
 typedef void fencer_end_fn(void *user, int node, bool off, instant asked, const char *text);
 
 int fencer_new(uv_loop_t *loop, fencer_end_fn *on_end, void *user, struct fencer **ret_fencer);
@@ -49,12 +53,13 @@ void fencer_look(struct fencer *f, const struct config *c);
  * -EALREADY if the node is already being fenced, -ENODEV if it has no device, or -ENOMEM. */
 int fencer_off(struct fencer *f, const struct config *c, int node);
 
-/* Called for each device that was switched off, when all steps after a successful fencing have ended. `text`
- * describes what the device has done. */
+/* Reports what finally became of a device that was switched off, for example that its power was restored. It
+ * is called once for each such device, after a successful fencing and all the steps that follow it. `text` is
+ * the message for the operator. */
 typedef void fencer_outcome_fn(void *user, int node, const char *text);
 void fencer_on_outcome(struct fencer *f, fencer_outcome_fn *on_outcome);
-/* Returns a summary of the outcome for the node's status, or "" if this fencer has not fenced the node or has
- * not finished. */
+/* Returns a short description of how the node was fenced, such as "powered off and on again", for the node's
+ * status. Returns "" if this fencer has not fenced the node or has not finished. */
 const char *fencer_outcome(const struct fencer *f, int node);
 /* Clears the outcome, because the node is online again. */
 void fencer_forget_outcome(struct fencer *f, int node);

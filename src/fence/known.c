@@ -126,8 +126,8 @@ static void work(void *user)
 
 /* --- In the event loop --- */
 
-/* Returns whether the result reflects the real state of the file or user. Any other error is a temporary
- * fault of a disk or a name server, and the cached value is then still valid. */
+/* Returns whether the result of a lookup is definite, such as success or a missing file, so that it must
+ * replace the cached value. Any other error is regarded as a temporary fault of a disk or a name server. */
 static bool is_meant(int error)
 {
         return error == 0 || error == -ENOENT || error == -EPERM || error == -EACCES || error == -EINVAL;

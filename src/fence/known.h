@@ -33,8 +33,9 @@ struct known;
  * successfully or not. Returns 0 or -ENOMEM. */
 int known_new(uv_loop_t *loop, void (*on_news)(void *user), void *user, struct known **ret_known);
 void known_free(struct known *k);
-/* Starts to read these entries, which then replace all cached ones. If no memory or thread is available, the
- * cache stays unchanged. */
+/* Starts a worker thread that reads the password, user and program for each of the `count` entries in
+ * `needs`. When it has finished, the results replace the whole cache. If no memory or thread is available,
+ * the cache stays unchanged. */
 void known_want(struct known *k, const struct known_needs *needs, size_t count);
 /* Returns the cached entry, or NULL if it has not been read yet. The entry is valid until the next read
  * completes. */

@@ -68,5 +68,6 @@ enum fence_type fence_type_from_metadata(const char *xml)
                 on = true;
                 unfences = unfences || is_set(at + 7, "automatic") || is_set(at + 7, "on_target");
         }
-        return FENCE_TYPE_UNKNOWN; /* This includes output that was truncated. */
+        /* The closing tag is missing, so the output was truncated or is not metadata. */
+        return FENCE_TYPE_UNKNOWN;
 }

@@ -11,15 +11,21 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define INTERVAL  span_s(22)
-#define JITTER_MS 3000 /* keeps two nodes from repeatedly querying a device at the same time */
-/* Minimum for the mean time between two queries to one device, counting all nodes. */
+#define INTERVAL span_s(22)
+/* Maximum random delay of a query, so that two nodes do not keep querying a device at the same time. */
+#define JITTER_MS 3000
+/* The queries are spaced so that one device gets, on average, at most one query in this time from all nodes
+ * together. */
 #define DEVICE_SPACING span_s(4)
-/* Delay of the second query. The first failure may be due to another node's session. */
-#define CONFIRM_AFTER    span_s(4)
-#define RETRY            span_s(30)
-#define LONG_FAILURE     span_s(12) /* a query that fails after this long needs no confirmation */
-#define REFUSALS_AT_ONCE 3          /* refused logins before the retry interval becomes REFUSED_RETRY */
+/* After a first failure, the query is repeated after this time to confirm it. The first failure may only mean
+ * that another node had a session with the device. */
+#define CONFIRM_AFTER span_s(4)
+#define RETRY         span_s(30)
+/* If a query takes this long to fail, the failure is reported without a second query to confirm it. */
+#define LONG_FAILURE span_s(12)
+/* After this many refused logins in a row, the device is queried only every REFUSED_RETRY, to avoid locking
+ * the account. */
+#define REFUSALS_AT_ONCE 3
 #define REFUSED_RETRY    span_s(900)
 /* No queries run for this long after a node has gone offline, because it may be fenced next. */
 #define FAILOVER_PAUSE span_s(30)
@@ -33,16 +39,18 @@ struct probe {
         bool wanted; /* the current pass has found this pair in the configuration */
         struct readiness check;
         instant not_before;
-        uint32_t inputs;   /* digest of the password, the user and whether the agent exists */
-        uint32_t changes;  /* counts reasons for an early recheck, such as a new `inputs` */
+        /* hash of the password, the user ID and any lookup error, to detect that one of them has changed */
+        uint32_t inputs;
+        uint32_t changes;  /* incremented to make the check due at once, for example when `inputs` changes */
         unsigned refusals; /* consecutive failures that may have been refused logins */
         bool has_password;
         bool tests_device;        /* confirm = yes */
         bool may_omit;            /* list-nodes = yes */
         enum agent_action action; /* action of the running query */
-        const char *remedy;       /* remedy for the last agent_unusable failure; follows "on NODE, " */
-        span rest;                /* pause for the device after each query */
-        struct agent *agent;      /* parameters of the running query */
+        /* Advice for the last failure of type agent_unusable. It is shown after the words "on NODE, ". */
+        const char *remedy;
+        span rest;           /* pause for the device after each query */
+        struct agent *agent; /* parameters of the running query */
         struct agent_call *call;
 };
 
@@ -50,8 +58,10 @@ struct prober {
         uv_loop_t *loop;
         const struct known *known;
         struct probe *first;
-        instant offline_pause[NODES_MAX]; /* end of the pause that each offline node causes */
-        /* The first error in the fence sections, as of the last reload. */
+        /* for each node, until when queries are paused because that node has gone offline */
+        instant offline_pause[NODES_MAX];
+        /* The following fields cache the validation of the fence sections, which is repeated after a reload.
+         * `error` is the first error that was found, or "". */
         bool validated;
         uint32_t recheck;
         char invalid_device[NAME_SIZE], error[PROBLEM_TEXT_SIZE];
@@ -130,8 +140,9 @@ static void cancel(struct probe *q)
         q->check.running = false;
 }
 
-/* Returns whether the failure may be a refused login. Agents have no exit status for that, so any failure of
- * a device with a password counts, unless its message names a network error. */
+/* Returns whether a failed query might have been a refused login. Agents have no exit status for that case.
+ * Every failure of a device with a password is therefore suspected, unless the agent's message `text` names a
+ * network error. */
 static bool may_be_refused_login(const struct probe *q, const char *text)
 {
         static const char *const network[] = {"timed out", "connection refused", "unreachable", "no route"};
@@ -177,7 +188,9 @@ static void on_answer(void *user, enum agent_result result, const char *text)
         span took = span_between(q->check.started, now);
 
         if (result == AGENT_IS_OFF && q->agent->unfences)
-                result = AGENT_DONE; /* The fenced node reports this itself, and the device works. */
+                /* A storage device that reports "off" is working. The node that lacks access raises its own
+                 * problem about that. */
+                result = AGENT_DONE;
         if (result == AGENT_DONE && ((q->action == AGENT_LIST && q->tests_device) ||
                                      (q->action == AGENT_STATUS && q->agent->disks[0]))) {
                 int error = ask(q, q->action == AGENT_LIST ? AGENT_STATUS : AGENT_RESERVATION);
@@ -201,9 +214,10 @@ static void on_answer(void *user, enum agent_result result, const char *text)
         release_agent(q);
 }
 
-/* Starts a query. With `confirm = no`, the device has no status query, and its agent is called only for the
- * list of nodes, if it has one. Such an agent may be a local script that ignores the action and always
- * switches the power off. */
+/* Starts a query of the device. A device with `confirm = no` is not asked for its status, because its agent
+ * may be a local script that ignores the action and always switches the power off. Such a device is only
+ * asked for its list of nodes, if it has one. Otherwise the check passes without a call. A poison pill device
+ * is an exception, and is queried regardless of `confirm`. */
 static void start_query(struct probe *q, const struct agent *a, instant now)
 {
         int error = -ENOMEM;
@@ -296,7 +310,8 @@ static void advance(struct probe *q, const struct prober_view *view, const struc
         to.recheck += q->changes;
         if (instant_reached(to.now, q->not_before) && !device_is_busy(q->prober, q->device))
                 readiness_due(&q->check, &to);
-        /* Until the agent and its password have been looked up, the check counts as running. */
+        /* Start the agent only if the check is due (`running`), its password and user have been looked up,
+         * and the device is free. Otherwise the check stays marked as running, and a later call starts it. */
         if (!q->check.running || !known || device_is_busy(q->prober, q->device))
                 return;
         int error = agent_prepare(view->config, f, node, pill, &a, text);
@@ -312,7 +327,8 @@ static void advance(struct probe *q, const struct prober_view *view, const struc
         agent_forget(&a);
 }
 
-/* Returns NULL if out of memory. */
+/* Returns the check of the device for the node, and creates it if necessary. Returns NULL if out of
+ * memory. */
 static struct probe *find_or_add(struct prober *p, const char *device, const char *node)
 {
         struct probe **at = &p->first;
@@ -379,7 +395,8 @@ static bool is_omitted(const struct probe *q)
         return q->may_omit && q->check.failures > 0 && q->check.type == &not_listed;
 }
 
-/* Returns whether some level for the node has no device that is known to omit the node from its list. */
+/* Returns whether the node might still be fenced at some level, as far as the devices' lists of nodes show.
+ * That is the case if there is a level in which no device is known to omit the node. */
 static bool some_level_may_list(const struct prober *p, const char *node)
 {
         unsigned levels = 0, omitting = 0;
@@ -405,15 +422,16 @@ static void report(const struct probe *q, const struct problem_sink *own)
         text_format(check.cause, sizeof(check.cause), "%s cannot fence %s with this device: %s", own->node,
                     q->node, q->check.cause);
         to.object = object;
-        /* A failure concerns the target, but a query that hangs concerns this node. */
+        /* A failed query is listed under the node that could not be fenced. A query that hangs is listed
+         * under this node. */
         if (check.failures > 0)
                 to.node = q->node;
         struct problem *problem = readiness_report(&check, &to);
         if (!problem)
                 return;
-        /* The problem is only a warning if another level works. This does not apply to an outlet that is off,
-         * because it may belong to another machine. Its level would then succeed without stopping the
-         * node. */
+        /* If another level can fence the node, the problem is only a warning. An outlet that is reported as
+         * off remains severe, because it may belong to another machine. Fencing would then succeed at that
+         * level without stopping the node, and would never reach the working level. */
         if (check.type != &outlet_off && some_level_works(q->prober, q->node))
                 problem->severity = SEVERITY_WARNING;
         if (check.type == &agent_unusable)
@@ -486,7 +504,9 @@ void prober_run(struct prober *p, const struct prober_view *view, const struct f
         remove_unwanted(p);
         for (struct probe *q = p->first; q; q = q->next)
                 if (paused && q->check.failures == 0)
-                        readiness_reset(&q->check); /* The result would be stale when the pause ends. */
+                        /* Forget a successful result while queries are paused, because it would be stale when
+                         * the pause ends. */
+                        readiness_reset(&q->check);
                 else
                         report(q, to);
 }

@@ -27,5 +27,6 @@ void prober_yield(struct prober *p);
 void prober_run(struct prober *p, const struct prober_view *view, const struct fencer_pill *pill,
                 const struct problem_sink *to);
 
-/* Calls prober_run() on the fencer's own prober. Defined in fencer.c. */
+/* Runs the readiness checks of the fence devices, and reports their problems to `to`. This is prober_run()
+ * for the prober that belongs to the fencer. Defined in fencer.c. */
 void fencer_problems(struct fencer *f, struct prober_view view, const struct problem_sink *to);

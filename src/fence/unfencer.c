@@ -100,8 +100,8 @@ static void read_record(struct access *a)
         a->state = a->unfenced ? ACCESS_GRANTED : ACCESS_UNKNOWN;
 }
 
-/* Errors are ignored. Without the record, the next haven-core unfences the node again, but only when that is
- * safe. */
+/* Records in the run directory that the node has been unfenced. Write errors are ignored: without the record,
+ * the next haven-core unfences the node again, which it does only when that is safe. */
 static void write_record(struct access *a)
 {
         char path[PATH_MAX];
@@ -191,8 +191,9 @@ static void start_call(struct access *a, const struct unfencer_view *view, const
                 on_answer(a, AGENT_FAILED, text);
 }
 
-/* Starts the next call for the device, if one is due. A group can be in use before the unfencing if havend
- * has adopted it. The node then only queries the access that it already has. */
+/* Starts the next call of the device's agent, if one is due: "on" until the node has been unfenced, and
+ * "status" afterwards. If havend has adopted a running group with exclusive data, the storage is in use
+ * although this havend never unfenced the node. "on" must not run then, so only the status is queried. */
 static void advance(struct access *a, const struct unfencer_view *view, const struct config_fence *f)
 {
         bool due = instant_reached(instant_now(), a->due);
@@ -271,7 +272,9 @@ void unfencer_verify(struct unfencer *u)
         for (struct access *a = u->first; a; a = a->next) {
                 if (!a->unfenced)
                         continue;
-                if (a->call) /* The result of a running query may predate a fencing. */
+                /* Cancel a running query, because the node may have been fenced after that query got its
+                 * answer. */
+                if (a->call)
                         agent_stop(a->call);
                 a->call = NULL;
                 a->verifying = true;

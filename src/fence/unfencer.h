@@ -1,9 +1,10 @@
-/* Gives this node access to the storage of the fence devices with `unfence = yes`, and monitors that access.
- * Runs in haven-core's event loop.
+/* Unfences this node: gives it access to the storage of the fence devices with `unfence = yes`, and then
+ * monitors that access. Runs in haven-core's event loop.
  *
- * The action "on" undoes a fencing, so it runs only while no exclusive data is in use on this node, and it
- * succeeds at most once for each start of havend. A node that is fenced afterwards stays fenced. A file in
- * the run directory records the success for the next haven-core. */
+ * Unfencing uses the agent's action "on", which would also undo a deliberate fencing. It is therefore
+ * restricted in two ways. It runs only while no group with `exclusive = data` is on this node. Once it has
+ * succeeded, it is not repeated until havend is started again, so a node that is fenced later stays fenced. A
+ * file in the run directory records the success for a restarted haven-core. */
 #pragma once
 
 #include "fence/known.h"
@@ -25,7 +26,7 @@ struct unfencer_view {
 /* Reports the unfencing of this node, or the loss of its access. */
 typedef void unfencer_event_fn(void *user, bool has_access, const char *text);
 
-/* `known` and `run_dir` must outlive the unfencer. Returns NULL if out of memory. */
+/* Creates an unfencer. `known` and `run_dir` must outlive it. Returns NULL if out of memory. */
 struct unfencer *unfencer_new(uv_loop_t *loop, const struct known *known, const char *run_dir,
                               unfencer_event_fn *on_event, void *user);
 void unfencer_free(struct unfencer *u);

@@ -23,8 +23,10 @@ struct work {
         const char *name[NODES_MOST], *address[NODES_MOST];
         const char *ping;    /* Seconds until an unresponsive node is disconnected. */
         const char *options; /* Additional mount options, or empty. */
-        bool names_only;     /* The last brick is a gluster arbiter, without file contents. */
-        instant end;         /* When a stop gives up waiting for the volume to heal. */
+        /* The last brick is a gluster arbiter brick, which stores file names and metadata but no file
+         * contents. */
+        bool names_only;
+        instant end; /* Deadline until which the stop action waits for the volume to heal. */
 };
 
 /* Prints what the action is waiting for. The message is reported if the action times out. */
@@ -37,15 +39,17 @@ int run(char *const *argv, span limit, char text[static ANSWER_TEXT]);
 #define ASK(text, ...) ask((text), (char *[]){__VA_ARGS__, NULL})
 int ask(char text[static ANSWER_TEXT], char *const *words);
 
-/* Returns true if this node should have a brick, but the directory lacks gluster's volume ID. */
+/* Returns true if this node's brick is missing or was wiped: the node should have a brick, but the brick
+ * directory is not marked with gluster's volume ID. */
 bool copy_lost(const struct work *w);
 
 /* --- volume.c: glusterd, the trusted storage pool and the volume --- */
 #define OWN "/var/lib/glusterd" /* The state directory of glusterd. */
 /* Starts glusterd unless it is running, and waits until it responds. */
 void daemon_start(void);
-/* Locks glusterd, which all volumes of a node share. Hold the lock while stopping glusterd temporarily, and
- * restart it with daemon_start_locked(). Returns a descriptor; close it to unlock. */
+/* Takes the lock that serializes starting and stopping glusterd, which all volumes of a node share. To stop
+ * glusterd temporarily, hold the lock throughout, and restart glusterd with daemon_start_locked(). Returns a
+ * descriptor; close it to unlock. */
 int daemon_lock(void);
 void daemon_start_locked(void);
 bool daemon_answers(void);
@@ -59,7 +63,8 @@ void daemon_leave(void);
 /* Creates the volume if this is the group's first node, and otherwise waits until that node has created it. A
  * reinstalled node rejoins the pool. */
 void volume_prepare(struct work *w);
-/* Calls copies_read() with the current volume information, if gluster responds. */
+/* Asks gluster which nodes have the volume's bricks, and moves those nodes to the front of the lists in `w`.
+ * Leaves `w` unchanged if gluster does not respond. */
 void volume_look(struct work *w);
 /* Adds the new nodes of the group to the pool. Only the first node does this. */
 void pool_complete(const struct work *w);
@@ -69,12 +74,14 @@ size_t pool_connected(void);
 /* --- place.c: restoring the pool membership of a reinstalled node --- */
 /* Returns true if this node's glusterd has peers or volumes. */
 bool place_known(void);
-/* Restores this node's pool membership if its previous identity is certain. Otherwise reports what it is
- * waiting for, or exits with instructions for the operator. Returns false only if all other nodes have
- * responded and none has the volume. */
+/* Lets a reinstalled node rejoin gluster's trusted storage pool under its previous identity, provided that
+ * the other nodes' information identifies it with certainty. If not, the function prints what it is waiting
+ * for, or exits with instructions for the operator. Returns false only if there is nothing to rejoin: all
+ * other nodes have responded, and none has the volume. */
 bool place_take(const struct work *w);
-/* Has the other nodes fill this node's brick if it is empty. Acts only at the first start of this volume
- * after place_take() has restored the membership, for this or any other volume. */
+/* Makes gluster refill this node's empty brick from the other bricks, after a reinstallation. This happens
+ * only once per volume: at the first start of the volume after place_take() has restored the node's pool
+ * membership. place_take() may have done so while starting another volume. */
 void place_fill(const struct work *w);
 
 /* --- heal.c: the location and health of the bricks --- */

@@ -67,8 +67,9 @@ static void at_least(unsigned long long *count, const char *number)
                 *count = n;
 }
 
-/* The output has one paragraph per brick. The files that one brick lacks are listed by each of the others, so
- * the largest count is used instead of the sum. */
+/* The output has one paragraph per brick, with a count of the files that need healing. If one brick lacks a
+ * file, each of the other bricks counts that file. The function therefore takes the largest count, not the
+ * sum. */
 bool heal_read(const struct work *w, const char *text, struct heal *ret)
 {
         int node = -1;

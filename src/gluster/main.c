@@ -155,7 +155,8 @@ static void start(struct work *w)
         make_directory(w->mount);
         if (w->self < COPIES)
                 make_directory(w->brick);
-        /* Restore the membership before glusterd starts, to avoid having to restart it. */
+        /* A glusterd without peers or volumes may belong to a reinstalled node. Restore the node's pool
+         * membership before starting glusterd, because doing so later would require a restart of glusterd. */
         if (!place_known())
                 (void)place_take(w);
         daemon_start();
@@ -167,8 +168,9 @@ static void start(struct work *w)
         }
 }
 
-/* Waits until the volume is healthy or `w->end` is reached. Stopping while another brick is outdated or
- * offline could remove the last complete replica, or cost the volume its quorum. */
+/* Delays a stop until all bricks are connected and up to date, but at most until `w->end`. If this node
+ * stopped while another brick is outdated or offline, the volume could lose its last complete replica or its
+ * quorum. */
 static void await_healing(const struct work *w)
 {
         char text[512];
@@ -200,8 +202,9 @@ bool copy_lost(const struct work *w)
                errno == ENODATA;
 }
 
-/* Reports the problems of the volume. Files cannot be healed while a brick is offline, so pending files are
- * then not reported separately. */
+/* Reports offline bricks, files that need healing, and files in split brain as problems. Files that need
+ * healing are reported only if all bricks are online, because they are an expected consequence of an offline
+ * brick. */
 static void report_health(const struct work *w, const struct heal *h)
 {
         bool all_online = true;
@@ -282,7 +285,8 @@ int main(int argc, char **argv)
                                 "gluster in haven-mirror(5))\n");
                 return 2;
         }
-        /* Reserve a third of the timeout for the steps of a stop that follow the wait for healing. */
+        /* A stop may wait for healing during the first two thirds of its timeout. The last third is reserved
+         * for unmounting and for stopping the gluster processes. */
         w.end = instant_add(instant_now(), span_ms(ms * 2 / 3));
         umask(022);
         if (strcmp(action, "start") == 0)

@@ -22,13 +22,13 @@
 #define UUID_TEXT 37
 #define PAUSE     500000 /* Microseconds between queries. */
 #define ENDS      6      /* Attempts to stop glusterd. */
-#define SURE      6      /* Queries before concluding that the node is in another pool. */
+#define SURE      6      /* Number of queries that must suggest a different pool before the start fails. */
 
 /* What the other nodes report about the volume and this node. */
 struct place {
-        size_t having;      /* Number of nodes that have the volume. */
-        size_t agreeing;    /* Those among them that know this node by the UUID `self`. */
-        size_t strange;     /* Those among them that do not have this node in their pool. */
+        size_t having;      /* Number of other nodes that have the volume. */
+        size_t agreeing;    /* How many of the `having` nodes know this node by the UUID `self`. */
+        size_t strange;     /* How many of the `having` nodes do not list this node in their pool. */
         const char *silent; /* A node that did not respond, or NULL if all did. */
         char self[UUID_TEXT];
         char copy[COPIES][UUID_TEXT]; /* UUID of each brick's node, or empty if unknown. */
@@ -50,7 +50,8 @@ static bool is_empty(const char *path)
 
 /* --- Querying the other nodes --- */
 
-/* Validates a UUID, which comes from an untrusted peer and becomes a file name. */
+/* Returns true if `text` has the form of a UUID. The check is necessary because the text comes from another
+ * machine and is used as a file name. */
 static bool is_uuid(const char *text)
 {
         return strlen(text) == UUID_TEXT - 1 && strspn(text, "0123456789abcdef-") == UUID_TEXT - 1;
@@ -81,8 +82,10 @@ static bool find_copy(const struct work *w, const char *info, size_t node, char 
         return uuid_before(info, mark, uuid);
 }
 
-/* Finds the UUID by which the node `other` knows this node: from this node's brick if it should have one, and
- * otherwise from the pool list. Sets `ret_strange` if neither mentions this node. */
+/* Finds the UUID under which another node knows this node. `other` is the --remote-host option for that node,
+ * and `info` is its volume information. If this node should have a brick, the UUID must be found with that
+ * brick in `info`. Otherwise the UUID is taken from the other node's pool list. Returns true if the UUID was
+ * found. Sets `ret_strange` if the other node does not know this node at all. */
 static bool find_self(const struct work *w, char *other, const char *info, char uuid[static UUID_TEXT],
                       bool *ret_strange)
 {
@@ -146,7 +149,8 @@ static int version(void)
         return number ? (int)strtol(number + strlen("glusterfs "), NULL, 10) * 10000 : 0;
 }
 
-/* Stops glusterd. Returns false if one is still running, which was then started outside haven. */
+/* Stops the glusterd that haven has started. Returns false if a glusterd still responds afterwards, which
+ * means that something other than haven has started it. */
 static bool end_daemon(void)
 {
         for (int i = 0; i < ENDS && !daemon_end(); i++)
@@ -154,8 +158,9 @@ static bool end_daemon(void)
         return !daemon_answers();
 }
 
-/* Writes this node's previous identity and its peers into glusterd's state, and restarts glusterd. The peers
- * are written last, because an interrupted attempt is repeated only while there are none. */
+/* Writes this node's previous UUID and its peers into glusterd's state directory, and restarts glusterd. The
+ * peers are written last, because place_known() takes their presence as proof that the node is in a pool. If
+ * this function is interrupted before that step, the next start therefore runs it again. */
 static void take(const struct work *w, const struct place *p)
 {
         char path[128], text[192];
@@ -178,7 +183,8 @@ static void take(const struct work *w, const struct place *p)
         daemon_start_locked();
 }
 
-/* Restores the membership under the lock, so that only the first of several starting volumes does it. */
+/* Restores the pool membership unless that has already been done. Several volumes may be starting at once,
+ * and the lock ensures that only the first of them does the work. */
 static void take_once(const struct work *w, const struct place *p)
 {
         int lock = daemon_lock();
@@ -211,9 +217,11 @@ bool place_known(void)
 
 bool place_take(const struct work *w)
 {
-        static int foreign; /* Number of queries that have found a different pool. */
-        /* Check this first. If the node joins the pool in the meantime, the other nodes know it by the time
-         * they are asked. */
+        /* Number of calls in which this node seemed to belong to a different pool than the other nodes. */
+        static int foreign;
+        /* Examine the local state before asking the other nodes. If `known` is true, this node joined its
+         * pool before the query, so the other nodes' answers already include this node. In the opposite
+         * order, a node that joins in between would seem to be in a different pool. */
         bool known = place_known();
         struct place p;
 
@@ -224,7 +232,8 @@ bool place_take(const struct work *w)
                 progress("waiting for glusterd on %s", p.silent);
         else if (known && is_self(p.self))
                 progress("waiting for the definition of volume %s from the other nodes", w->volume);
-        /* A node that has just joined may take a moment to be listed with its UUID. */
+        /* The other nodes do not know this node's UUID. Ask again a few times before failing, because a node
+         * that has just joined the pool is not listed with its UUID immediately. */
         else if (known && ++foreign < SURE)
                 progress(
                         "checking whether the local glusterd is in the same gluster pool as the other nodes");
@@ -270,8 +279,9 @@ static void declare_new(const struct work *w)
         close(lock);
 }
 
-/* This is done only once per volume. If the directory is empty later, the cause may be a disk that is not
- * mounted. */
+/* A marker file ensures that the brick is reset only once per volume. If the brick directory is found empty
+ * at a later start, its disk may simply not be mounted, and a reset would copy the data to the wrong file
+ * system. */
 void place_fill(const struct work *w)
 {
         char done[128];

@@ -22,8 +22,9 @@
 #define DAEMON "/usr/sbin/glusterd"
 #define PAUSE  500000 /* Microseconds between queries. */
 #define TRIES  60     /* Retries of a failed gluster command. */
-#define SECOND 40     /* Pauses to wait for another glusterd if ours failed to start. */
-#define ENDS   100    /* Tenths of a second to wait for processes to exit. */
+/* If glusterd fails to start, wait this many pauses for an instance that systemd may be starting. */
+#define SECOND 40
+#define ENDS   100 /* Tenths of a second to wait for processes to exit. */
 
 /* --- glusterd --- */
 
@@ -57,7 +58,7 @@ void daemon_start(void)
         close(lock);
 }
 
-/* A glusterd that was started outside haven is used as it is. */
+/* Does nothing if glusterd already responds, even if haven did not start that process. */
 void daemon_start_locked(void)
 {
         static const char *const own[] = {"/var/log/glusterfs", "/var/run", "/var/run/gluster"};
@@ -68,7 +69,8 @@ void daemon_start_locked(void)
                 return;
         for (size_t i = 0; i < COUNT(own); i++)
                 (void)mkdir(own[i], 0755);
-        /* If systemd starts glusterd at the same time, one of the two instances fails to start. */
+        /* A failed start is not fatal at once. systemd may be starting glusterd at the same time, in which
+         * case one instance fails and the other one soon responds. */
         bool began = run((char *[]){DAEMON, NULL}, span_s(60), text) == 0;
         while (!daemon_answers()) {
                 if (!began && tries++ == SECOND)
@@ -92,7 +94,8 @@ static const char *cgroup_of(const char *pid, char path[static PATH_MAX])
         return path;
 }
 
-/* Returns true if `cgroup` belongs to another haven volume than the cgroup `own`. */
+/* Returns true if `cgroup` belongs to another resource of the same havend: it differs from `own`, but the two
+ * paths are equal except for their last two components (GROUP/VOLUME). */
 static bool is_neighbour(const char *cgroup, const char *own)
 {
         const char *end = own + strlen(own);
@@ -144,8 +147,9 @@ static bool next_process(DIR *proc, struct process *ret)
         return false;
 }
 
-/* If `daemon` is set, signals every glusterd that haven has started for any volume. Otherwise signals all
- * gluster processes in this volume's cgroup. Returns the number of processes. */
+/* Sends signal `number` to gluster processes and returns how many there were. If `daemon` is set, the targets
+ * are all glusterd processes that haven has started, for any volume. Otherwise the targets are all gluster
+ * processes in this volume's cgroup. */
 static int signal_all(int number, bool daemon)
 {
         DIR *proc = opendir("/proc");
@@ -361,7 +365,9 @@ void volume_prepare(struct work *w)
         static char info[ANSWER_TEXT];
 
         while (!is_made(w, info)) {
-                daemon_start(); /* A volume that was stopped may have terminated glusterd. */
+                /* Start glusterd again if necessary, because stopping another volume may have terminated
+                 * it. */
+                daemon_start();
                 if (strstr(info, "does not exist") && !place_take(w)) {
                         if (w->self == 0)
                                 make(w);

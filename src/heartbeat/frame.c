@@ -3,8 +3,10 @@
 
 #include <assert.h>
 
-#define BORDER  0
-#define RUN_MAX 254 /* bytes that follow the code 0xff, which implies no zero after them */
+#define BORDER 0
+/* Longest run of nonzero bytes after one code byte. Its code is 0xff, the only code that does not stand for a
+ * zero after the run. */
+#define RUN_MAX 254
 
 /* Adds one byte to a reflected CRC-32 (IEEE 802.3), four bits at a time. */
 static uint32_t crc_add(uint32_t crc, uint8_t byte)

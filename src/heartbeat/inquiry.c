@@ -24,7 +24,8 @@
 #define FIELD_STORAGE_ERROR 3
 #define FIELD_REQUIRED      0x80
 
-#define AGE_MOST (365LL * 24 * 3600 * 1000000) /* one year in microseconds; limits the timeouts */
+/* Largest timeout that a request may contain: one year, in microseconds. */
+#define AGE_MOST (365LL * 24 * 3600 * 1000000)
 
 const char *inquiry_seal_name(const char *cluster, char name[static INQUIRY_SEAL_NAME])
 {
@@ -108,8 +109,9 @@ int answer_encode(const struct witness_answer *a, uint8_t *body, size_t size)
         return written(&w, body);
 }
 
-/* Reads the remaining fields. `ret_told` and `ret_version` are NULL for an answer, which has no FIELD_TOLD
- * and no version in front of its replicated state. */
+/* Reads the optional fields that follow the fixed part of a request or an answer. For an answer, `ret_told`
+ * and `ret_version` are NULL, because an answer has no FIELD_TOLD, and its FIELD_DOCUMENT does not begin with
+ * a version. */
 static enum packet_refusal get_fields(struct reader *r, struct arbiter_memory *ret_told,
                                       struct version *ret_version, const uint8_t **ret_document,
                                       size_t *ret_size)

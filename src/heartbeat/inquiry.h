@@ -1,8 +1,9 @@
 /* Encodes and decodes the bodies of the packets between a node and a witness: requests and their answers.
  *
- * These packets are encrypted and authenticated with the cluster key, like heartbeats (seal.h). They use a
- * different name (inquiry_seal_name()), so that neither type of packet can be mistaken for the other.
- * docs/protocol-arbiters.md gives the exact format. These functions keep no state. */
+ * These packets are encrypted and authenticated with the cluster key, like heartbeats (seal.h). Their packet
+ * key is derived with a different name than the cluster's (inquiry_seal_name()), so that a heartbeat cannot
+ * be mistaken for one of these packets, or the reverse. docs/protocol-arbiters.md gives the exact format.
+ * These functions keep no state. */
 #pragma once
 
 #include "cluster/witness.h"
@@ -11,7 +12,8 @@
 
 #define INQUIRY_SEAL_NAME (NAME_SIZE + 8)
 
-/* Writes "CLUSTER/witness", which is not a valid cluster name, to `name` and returns it. */
+/* Builds the name from which the key for witness packets is derived, and returns `name`. The name is
+ * "CLUSTER/witness", which cannot be the name of any cluster. */
 const char *inquiry_seal_name(const char *cluster, char name[static INQUIRY_SEAL_NAME]);
 
 /* Both encoders return the number of bytes written, or -EMSGSIZE. */

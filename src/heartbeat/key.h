@@ -29,8 +29,9 @@ struct keyring {
 /* Generates a random key with the given number. */
 void key_generate(uint32_t number, struct key *ret_key);
 
-/* Takes the next of the three steps of a key rotation, and returns its description. Nodes that are one step
- * apart have a key in common. The key with the higher number is the new one. */
+/* Changes `keys` by the next of the three steps of a key rotation (see above), and returns a description of
+ * that step. The step is inferred from the keys, of which the one with the higher number is the new one.
+ * Nodes that are one step apart still have a key in common. */
 const char *key_rotate(struct keyring *keys);
 
 /* Reads the key file. Returns 0 or a negative errno, such as -EACCES for unsafe permissions or -EBADMSG for
@@ -45,5 +46,6 @@ void key_wipe(struct keyring *keys);
 
 /* The size of the password that databases and mirrors use among themselves, including the null byte. */
 #define KEY_FOR_DATA (2 * KEY_BYTES + 1)
-/* Derives that password from the older key, because some nodes may have only that key during a rotation. */
+/* Derives the password for databases and mirrors from the cluster key, as a hexadecimal string. If there are
+ * two keys, the older one is used, because some nodes may have only that key during a rotation. */
 void key_for_data(const struct keyring *keys, char ret_text[static KEY_FOR_DATA]);

@@ -1,14 +1,17 @@
 /* Chooses the key for the packets to each peer during a key rotation (key_choice.h). */
 #include "heartbeat/key_choice.h"
 
-/* After this many consecutive messages without a new echo, the peer is assumed to be unable to decrypt this
- * node's packets. That must take less time than the failure timeout. */
+/* If this many consecutive messages from the peer acknowledge no new message of this node, the peer is
+ * assumed to be unable to decrypt this node's packets. The number is small, so that this node switches keys
+ * before the peer's failure timeout expires. */
 #define UNANSWERED_MAX 2
 
 void key_choice_renew(struct key_choice *c, const struct seal *seal)
 {
         c->has_first = c->heard && c->key == seal->key[0].id;
-        c->tried = 0; /* The last trial used a different key. */
+        /* Forget the last trial. It was sent with the previous first key, so its acknowledgment proves
+         * nothing about the new one. */
+        c->tried = 0;
         c->until_try = 0;
         c->unanswered = 0;
 }
@@ -24,7 +27,9 @@ void key_choice_hear(struct key_choice *c, const struct seal *seal, uint32_t key
         if (key == seal->key[0].id || (echo != 0 && echo == c->tried))
                 c->has_first = true;
         else if (c->unanswered >= UNANSWERED_MAX)
-                c->has_first = false; /* The peer's key file may have been reverted. */
+                /* The peer seems to have lost the first key, for example because its key file was
+                 * reverted. */
+                c->has_first = false;
 }
 
 size_t key_choice_for(struct key_choice *c, const struct seal *seal, uint32_t seq)

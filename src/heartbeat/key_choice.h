@@ -1,10 +1,12 @@
 /* Chooses which of this node's two keys is used for the packets to a peer during a key rotation. These
  * functions have no side effects.
  *
- * The first key in the file is preferred, but the peer's file may lack it for a long time. The first key is
- * used once the peer is known to have it, because the peer has sent a packet with that key or has echoed one.
- * Until then, the second key is used, with an occasional trial packet under the first. Two nodes can thus
- * communicate as long as their files have a key in common, whichever of them got the new key first. */
+ * The first key in the file is preferred, but the peer's file may lack it for a long time. This node
+ * therefore uses the first key only when it knows that the peer has it. There are two ways to know that: the
+ * peer sends a packet with that key, or the peer acknowledges (echoes) the sequence number of a packet that
+ * was sent with that key. Until then, this node uses the second key, and occasionally sends a trial packet
+ * with the first. Two nodes can thus communicate as long as their files have a key in common, whichever of
+ * them got the new key first. */
 #pragma once
 
 #include "cluster/message.h"
@@ -13,7 +15,9 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define KEY_CHOICE_TRY 50 /* one message in this many (5 s of heartbeats) is a trial that may be lost */
+/* One in this many messages (about every 5 s) is sent as a trial with the first key, and is lost if the peer
+ * lacks that key. */
+#define KEY_CHOICE_TRY 50
 
 /* The state for one peer. All zeros means that nothing is known about the peer. */
 struct key_choice {
@@ -28,8 +32,8 @@ struct key_choice {
 
 /* Must be called when this node's keys have changed. */
 void key_choice_renew(struct key_choice *c, const struct seal *seal);
-/* Records an authenticated message that used the key with the ID `key`. `echo` is the sequence number of this
- * haven-core that the message echoes, or 0 if none. */
+/* Records that an authenticated message has arrived from the peer. `key` is the ID of the key that it used.
+ * `echo` is the sequence number of this process's message that the peer acknowledges in it, or 0 if none. */
 void key_choice_hear(struct key_choice *c, const struct seal *seal, uint32_t key, uint32_t echo);
 /* Returns the index into seal->key of the key for message `seq`. */
 size_t key_choice_for(struct key_choice *c, const struct seal *seal, uint32_t seq);

@@ -60,14 +60,16 @@ struct medium_kind {
         /* Sends a packet to a node that shares the link with this node. Returns 0 or a negative errno, which
          * `on_change` also reports. */
         int (*send)(struct medium *m, int node, int link, const uint8_t *bytes, size_t n);
-        /* Sends a packet whose loss says nothing about the link, so a failure is ignored. NULL if the medium
-         * has no size test (size_test.h). */
+        /* Sends a padded packet for the size test (size_test.h). Errors are not reported, because a link can
+         * fail this test and still carry heartbeats. This member is NULL if the medium does not support the
+         * test. */
         void (*send_test)(struct medium *m, int node, int link, const uint8_t *bytes, size_t n);
         /* Returns the current error of sending to `node` on the link: 0 or a negative errno. */
         int (*error)(const struct medium *m, int node, int link);
 };
 
-/* The first member of every structure that `create` allocates. */
+/* The base of each medium's state. `create` allocates a larger structure that has this one as its first
+ * member. */
 struct medium {
         const struct medium_kind *kind;
 };

@@ -21,7 +21,7 @@
 #define PACKET_BODY_MAX (2048 + DOCUMENT_BYTES_MAX)
 #define PACKET_MAX      (PACKET_HEADER + PACKET_BODY_MAX + PACKET_TAG)
 
-/* The reasons for rejecting a packet, in the order in which they are checked. */
+/* The reasons for rejecting a packet, roughly in the order in which they are checked. */
 enum packet_refusal {
         PACKET_ACCEPTED,
         PACKET_STRANGER,         /* from an address that no node has on this link */
@@ -53,8 +53,9 @@ const char *packet_refusal_name(enum packet_refusal refusal);
 /* Encodes the body of a message. Returns the number of bytes written, or -EMSGSIZE. */
 int packet_encode(const struct message *m, uint8_t *body, size_t size);
 
-/* Appends a post to a body of `n` bytes in a buffer of `size` bytes. A post is piggybacked data that is not
- * part of the message. Returns the new length, or `n` if the post does not fit. */
+/* Appends a post to an encoded body of `n` bytes in a buffer of `size` bytes. A post is extra data, such as
+ * alert state, that travels with a heartbeat but is not passed to the cluster state machine. Returns the new
+ * length, or `n` if the post does not fit. */
 size_t packet_post_add(uint8_t *body, size_t n, size_t size, const uint8_t *post, size_t post_n);
 /* Returns the post in a body that packet_decode() has accepted, or NULL if it has none. */
 const uint8_t *packet_post(const uint8_t *body, size_t n, size_t *ret_n);

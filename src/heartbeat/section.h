@@ -19,21 +19,24 @@ enum section {
         SECTION_ANSWER,    /* term u32, seq u32 */
         SECTION_GRANT,     /* seq u32, length u64, version */
         SECTION_BALLOT,    /* kind u8, flags u8 (1 reply, 2 granted), term u32, age u64 */
-        SECTION_ORDER,     /* kind u8, id u32, group u32, node u8, lasts u64 */
-        SECTION_RESULT,    /* id u32, error i8 */
-        SECTION_HOLDS,     /* per group: group u32, state u8 with flags (packet.c), epoch, [sealed] */
-        SECTION_DOCUMENT,  /* the replicated state, as cluster/document.c encodes it */
-        SECTION_WATCHDOG,  /* watchdog u64; absent: not armed */
-        SECTION_NAMES,     /* from_id u32, to_id u32: text_id() of the node names */
-        SECTION_POST,      /* piggybacked data (src/watch/board.h); not part of the message */
-        SECTION_WANTS,     /* what the sender lacks: disk_error u8, unable u64; absent: nothing */
-        /* Per group with replicated data: group u32, state u8 with flags (packet.c), position u64, and for a
-         * request also asked u64, serial u32, epoch. */
+        /* kind u8, id u32, group u32, node u8, lasts u64; then resource u32 if
+         * order_is_scoped_maintenance() */
+        SECTION_ORDER,
+        SECTION_RESULT,   /* id u32, error i8 */
+        SECTION_HOLDS,    /* per group: group u32, state u8 with flags (packet.c), epoch, [sealed] */
+        SECTION_DOCUMENT, /* the replicated state, as cluster/document.c encodes it */
+        SECTION_WATCHDOG, /* watchdog u64; absent: not armed */
+        SECTION_NAMES,    /* from_id u32, to_id u32: text_id() of the node names */
+        SECTION_POST,     /* piggybacked data (src/core/gather.c); not part of the message */
+        SECTION_WANTS,    /* disk_error u8, unable u64 (see struct message); absent: both are 0 */
+        /* For each group with replicated data: group u32, state u8 with flags (packet.c), position u64. If
+         * the flag COPY_FLAG_ASKS is set, these follow: asked u64, serial u32, epoch. */
         SECTION_COPIES,
         SECTION_PENALTY, /* penalty u16; absent: 0 */
         SECTION_LOCK,    /* the name of a requested lock, 2 to 31 bytes */
-        /* The report of delays: flags u8 (1 young, 2 repeats), source u8, node u8; then stood, needs, without
-         * and late as u32 microseconds, and ago as u32 milliseconds. Absent: no report. */
+        /* The delays that the sender has measured, for tuning the heartbeat timing (struct pace_word): flags
+         * u8 (1 `young`, 2 `repeats`), `source` u8, `node` u8; then `stood`, `needs`, `without` and `late`,
+         * each u32 in microseconds; then `ago`, u32 in milliseconds. Absent: no report. */
         SECTION_PACE,
         SECTION_SIZE_TEST, /* size_test.h; not part of the message */
         SECTION_MIGRATIONS, /* after SECTION_HOLDS; per group in a live migration: group u32, phase u8, epoch */

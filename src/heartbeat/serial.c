@@ -40,9 +40,11 @@ struct line {
         struct port *port; /* NULL: the device is not open */
         int error;
         span retry;
-        uv_timer_t timer; /* without `port`: retries the open; with it: sends the next frame */
-        instant free_at;  /* when everything that was written will have been transmitted */
-        size_t waiting;   /* length of `next`, the newest packet that is not framed yet; 0: none */
+        /* While the device is closed, fires to retry the open. While it is open, fires when the next frame
+         * may be sent. */
+        uv_timer_t timer;
+        instant free_at; /* when everything that was written will have been transmitted */
+        size_t waiting;  /* length of `next`, the newest packet that is not framed yet; 0: none */
         size_t frame_n, frame_written;
         uint8_t *next;  /* hooks.most bytes */
         uint8_t *frame; /* FRAME_SIZE(hooks.most) bytes */
@@ -101,8 +103,8 @@ static int write_frame(struct line *l)
         return 0;
 }
 
-/* Returns whether the output queue is empty. The device may transmit more slowly than its baud rate
- * implies. */
+/* Returns whether the kernel's output queue for the device is empty. The computed transmission time is not
+ * enough to know that, because a device may transmit more slowly than its baud rate implies. */
 static bool is_drained(const struct line *l)
 {
         int left = 0;

@@ -6,9 +6,11 @@
 
 #include <string.h>
 
-#define TEST_INTERVAL     span_s(20)
-#define RETRY_INTERVAL    span_s(2)
-#define MISSES_TO_CONFIRM 6 /* so that random packet loss is not mistaken for a size limit */
+#define TEST_INTERVAL  span_s(20)
+#define RETRY_INTERVAL span_s(2)
+/* A link counts as dropping large packets after this many lost test packets in a row, so that random loss is
+ * not mistaken for a size limit. */
+#define MISSES_TO_CONFIRM 6
 
 static bool request_is_due(const struct size_test *t, instant now)
 {
@@ -24,7 +26,8 @@ bool size_test_next(struct size_test *t, instant now, uint16_t padding, struct s
 {
         bool request = padding > 0 && request_is_due(t, now);
 
-        /* The section takes the place of piggybacked data, which therefore gets at least every other heartbeat. */
+        /* Never put the section into two heartbeats in a row. A heartbeat with this section carries no
+         * piggybacked data, which must still get its turn. */
         t->in_last_heartbeat = !t->in_last_heartbeat && (request || t->owed);
         if (!t->in_last_heartbeat)
                 return false;

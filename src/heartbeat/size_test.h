@@ -37,11 +37,14 @@ struct size_test_section {
         uint16_t announcement;
 };
 
-/* Returns whether the next heartbeat to the peer needs a section. `padding` is the size that this node wants
- * tested, or 0 for no test. */
+/* Decides whether the next heartbeat to the peer must request or announce a test. If so, fills in
+ * *ret_section and returns true. `padding` is the number of extra bytes that this node wants tested, or 0 for
+ * no test. */
 bool size_test_next(struct size_test *t, instant now, uint16_t padding,
                     struct size_test_section *ret_section);
-/* Both functions append to a message of `n` bytes in a buffer of PACKET_BODY_MAX bytes, and return the new length. */
+/* size_test_put() appends the section to a heartbeat, and size_test_pad() appends the padded section of a
+ * test packet. `body` holds a message of `n` bytes in a buffer of PACKET_BODY_MAX bytes. Both return the new
+ * length. */
 size_t size_test_put(uint8_t *body, size_t n, const struct size_test_section *section);
 size_t size_test_pad(uint8_t *body, size_t n, uint16_t padding);
 
@@ -49,13 +52,16 @@ size_t size_test_pad(uint8_t *body, size_t n, uint16_t padding);
 bool size_test_is_padded(const uint8_t *body, size_t n);
 /* Records that a test packet has arrived on the link. */
 void size_test_passed(struct size_test *t, int link);
-/* Processes the peer's section. Must be called for each copy of each accepted heartbeat. */
+/* Processes the size test section in a heartbeat from the peer. A heartbeat is sent on every link, and this
+ * function must be called for each link on which it was accepted. */
 void size_test_receive(struct size_test *t, int link, struct incarnation peer, const uint8_t *body, size_t n);
-/* Returns the UDP payload size of the test packets that the link drops persistently, or 0. */
+/* If the link has dropped several test packets in a row, returns their size as UDP payload in bytes.
+ * Otherwise returns 0. */
 size_t size_test_dropped(const struct size_test *t, int link);
 
 /* Requests tests of whether the links carry a heartbeat plus this many bytes. No tests are requested before
  * the first call. This function and the next are in transport.c. */
 void transport_set_test_padding(struct transport *t, size_t bytes);
-/* Returns size_test_dropped() for the packets from that node. */
+/* If the link keeps dropping the large test packets from `node`, returns their size as UDP payload in bytes.
+ * Otherwise returns 0. */
 size_t transport_dropped_size(const struct transport *t, int node, int link);

@@ -94,9 +94,9 @@ static enum packet_refusal check_indices(const struct transport *t, const struct
         return m->to == t->self ? PACKET_ACCEPTED : PACKET_NOT_FOR_US;
 }
 
-/* Checks that an authenticated message is from `node` and is meant for this node. A message with a different
- * membership is accepted if both sides agree on these two nodes, because src/cluster must know that the
- * sender is running. */
+/* Checks that an authenticated message is from `node` and is meant for this node. A sender with a different
+ * list of nodes is not rejected, provided that it identifies itself and this node correctly. The state
+ * machine (src/cluster) needs such messages to know that the sender is running. */
 static enum packet_refusal check_ends(const struct transport *t, struct message *m, int node)
 {
         if (m->from_id != 0) { /* Compare by name, because node numbers may differ while a node joins. */
@@ -130,7 +130,8 @@ static enum packet_refusal judge(struct transport *t, int node, int link, const 
                 why = check_ends(t, &t->in, node);
         if (why != PACKET_ACCEPTED)
                 return why;
-        /* A test packet repeats a heartbeat, and must not count as one. */
+        /* A padded test packet (size_test.h) repeats a heartbeat. Keep it out of the replay detection, so
+         * that it does not count as a heartbeat itself. */
         *ret_test = size_test_is_padded(t->body, body_n);
         if (*ret_test)
                 return PACKET_ACCEPTED;
@@ -144,8 +145,9 @@ static enum packet_refusal judge(struct transport *t, int node, int link, const 
         return PACKET_REPLAYED;
 }
 
-/* Delivers the piggybacked data. This is done for every copy of a message, because a copy from a slow link
- * has none. */
+/* Passes the data that is piggybacked on the current packet to the `on_post` hook. This is called for every
+ * copy of a message, and not only for the first one, because the first may have come over a link that carries
+ * no such data. */
 static void take_post(struct transport *t, int node)
 {
         size_t n;

@@ -1,10 +1,11 @@
 /* Sends and receives the messages between nodes, in the event loop of haven-core. Each message is sent on
- * every link, and each incoming packet is authenticated and checked for replay.
+ * every link, and each incoming packet is authenticated and checked for replay. Rejected packets are counted
+ * by reason.
  *
  * A message that `on_message` delivers was created by the node that it names, for this node and in this
- * cluster. It is newer than all earlier messages from that node. The receiver must still check whether the
- * sender currently receives this node's messages, which the echo shows, and whether the sender's `members`
- * match its own (docs/rules.md, rule 26). Rejected packets are counted by reason. */
+ * cluster. It is newer than all earlier messages from that node. Two checks are left to the caller. The first
+ * is whether the sender currently receives this node's messages, which the field `echo` shows. The second is
+ * whether the sender has the same list of nodes, which the field `members` shows (docs/rules.md, rule 26). */
 #pragma once
 
 #include "cluster/message.h"
@@ -18,7 +19,9 @@
 struct transport;
 struct medium;
 
-#define POST_MAX 1200 /* bytes of piggybacked data; with a heartbeat, usually one Ethernet frame */
+/* Maximum size of the data that is piggybacked on a heartbeat (a post). Both together usually fit into one
+ * Ethernet frame. */
+#define POST_MAX 1200
 
 /* Callbacks, of which all but `on_message` may be NULL. They may send messages, but must not free the
  * transport. */
@@ -31,8 +34,9 @@ struct transport_hooks {
         /* The other machine reports that no process is listening, so its havend is not running. This is only
          * a hint, because anyone can forge it. */
         void (*on_hint)(void *user, int node, int link);
-        /* A packet was rejected, and should be logged. Called at most once a minute for each reason and node;
-         * `node` is -1 for an unknown sender. `from` is NULL if the link has no addresses. */
+        /* A packet was rejected, and should be logged. Called at most once a minute for each reason and node.
+         * `node` is -1 for an unknown sender; all such senders together are reported at most once a minute.
+         * `from` is NULL if the link has no addresses. */
         void (*on_refused)(void *user, int node, int link, enum packet_refusal why, const struct ip *from);
         /* Supplies data to piggyback on a packet to `node`. Writes up to `size` bytes, which is at most
          * POST_MAX, and returns their number, or 0 for no data. The data is sent only on UDP links, and may
@@ -76,8 +80,8 @@ struct medium *transport_relay(struct transport *t);
 
 /* Replaces the keys at run time. Returns false if they are unchanged. */
 bool transport_set_keys(struct transport *t, const struct keyring *keys);
-/* Returns whether `keys` would accept the last message from that node. Also returns true if no message has
- * arrived yet. */
+/* Returns whether `keys` contains the key that `node` used for its last message, so that this node would
+ * still understand `node` after switching to `keys`. Also returns true if no message has arrived yet. */
 bool transport_keys_hear(const struct transport *t, int node, const struct keyring *keys);
 
 /* Encrypts the complete message `m`, and sends it on every link to that node. Returns 0 if it was sent on at

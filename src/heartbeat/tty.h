@@ -10,5 +10,6 @@
  * program has locked the device, and -ENOTTY if it is not a serial device.
  *
  * `owner` receives the name of another program that has the device open, such as "minicom (pid 812)", or "".
- * It is also set on success, because a getty takes no lock but consumes part of the input. */
+ * It can be nonempty even on success, so that the caller can warn about a program such as getty, which takes
+ * no lock but consumes part of the input. */
 int tty_open(const char *path, int baud, char owner[static TTY_OWNER]);

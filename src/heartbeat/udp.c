@@ -1,14 +1,14 @@
 /* The medium for UDP links (medium.h): unicast, multicast and broadcast.
  *
- * A unicast link has one socket per peer (udp_socket.h), and a multicast or broadcast link has a single
- * socket. Packets for a machine that is off wait in the kernel for ARP or neighbor discovery for up to three
- * seconds, and fill the socket's send buffer. With a shared socket, they would block the packets for the
- * running nodes (docs/rules.md, rule 32). All sockets of a link have the same address and port, because nodes
- * identify senders by their address. If a socket cannot be opened, for example because this node's address is
- * missing, this is retried every second.
+ * A multicast or broadcast link has a single socket. A unicast link has one socket per peer (udp_socket.h),
+ * for this reason: packets for a machine that is off wait in the kernel for ARP or neighbor discovery for up
+ * to three seconds, and fill the socket's send buffer. With a shared socket, they would block the packets for
+ * the running nodes (docs/rules.md, rule 32). All sockets of a link have the same address and port, because
+ * nodes identify senders by their address. If a socket cannot be opened, for example because this node's
+ * address is missing, this is retried every second.
  *
- * Every packet is meant for one node, even on a multicast or broadcast link. On the other nodes, transport.c
- * drops the packet because of the receiver that it names. */
+ * Every packet names the one node that it is meant for, even on a multicast or broadcast link. The other
+ * nodes receive it too, and transport.c drops it there. */
 #include "heartbeat/medium.h"
 #include "heartbeat/udp_socket.h"
 
@@ -107,7 +107,8 @@ static void take_error(struct link *l, const struct ip *to, const struct sock_ex
         const struct medium_hooks *hooks = &l->links->hooks;
         int node = find_peer(l, to);
 
-        /* After EMSGSIZE, the kernel knows the path MTU and fragments the next packet. */
+        /* Ignore EMSGSIZE, which is not a fault of the link. The kernel has now learned the path MTU, and
+         * fragments the next packet. */
         if (node == -1 || e->ee_errno == EMSGSIZE)
                 return;
         if (e->ee_errno != ECONNREFUSED)
@@ -182,9 +183,9 @@ static bool read_packet(const struct door *d)
         return true;
 }
 
-/* Reads several packets per call. A busy haven-core has long event loop iterations, and sends many messages
- * in each. With one packet per iteration, it would read the replies later and later, and finally after the
- * lease that they renew has expired. */
+/* Handles a readable socket. Several packets are read per call, because a busy haven-core has long event loop
+ * iterations and sends many messages in each. If it read only one packet per iteration, the replies would
+ * pile up. It would eventually read them only after the lease that they renew has expired. */
 static void on_readable(uv_poll_t *poll, int status, int events)
 {
         const struct door *d = poll->data;
@@ -391,9 +392,9 @@ static int send_to(int fd, const struct peer *p, const uint8_t *bytes, size_t n)
 {
         const struct sockaddr *to = (const struct sockaddr *)&p->to;
 
-        /* The first failure may be an ICMP error for an earlier packet, in which case this packet was not
-         * sent, so try twice. That error is also in the error queue, where on_readable() attributes it to the
-         * right peer. */
+        /* Try twice. The first sendto() can fail only to report an ICMP error for an earlier packet, and this
+         * packet is then not sent. That error is not lost: it is also in the socket's error queue, from which
+         * on_readable() attributes it to the right peer. */
         if (sendto(fd, bytes, n, MSG_NOSIGNAL, to, p->to_size) != -1)
                 return 0;
         if (sendto(fd, bytes, n, MSG_NOSIGNAL, to, p->to_size) != -1)
@@ -440,7 +441,9 @@ static int udp_send(struct medium *m, int node, int link, const uint8_t *bytes, 
                 return -EADDRNOTAVAIL;
         }
         if (error == -EAGAIN && p->from_network)
-                return p->error; /* The buffer is full of packets for a machine that does not respond. */
+                /* The send buffer is full of packets for a machine that does not respond. Keep reporting the
+                 * ICMP error, which is the real cause. */
+                return p->error;
         if (error) {
                 set_peer_error(l, node, error, false);
                 return error;

@@ -174,8 +174,10 @@ static int open_one(const struct udp_place *p, bool shares)
         return fd;
 }
 
-/* Unicast sockets have SO_REUSEADDR only while they are being opened. The first one thus fails if another
- * program uses the address and port, and once all are open, another program cannot bind to them. */
+/* The unicast sockets of a link need SO_REUSEADDR to share an address and port, but they must not share it
+ * with other programs. The first socket is therefore bound without the option, so that it fails if the port
+ * is in use. Once all sockets are open, the option is cleared again, so that no other program can bind to the
+ * port. */
 int udp_sockets_open(const struct udp_place *p, int *fds, int n)
 {
         int error = 0, opened = 0;
@@ -243,7 +245,7 @@ bool udp_address_is_here(const struct ip *ip)
         int fd = socket(ip->family, SOCK_DGRAM | SOCK_CLOEXEC, 0);
 
         if (fd == -1)
-                return true; /* The address is not known to be missing. */
+                return true; /* The test cannot be made, so assume that the address exists. */
         bool here = bind_to(fd, ip, 0, 0) != -EADDRNOTAVAIL;
         close(fd);
         return here;

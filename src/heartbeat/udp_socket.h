@@ -35,6 +35,7 @@ int udp_socket_tell_all(int fd, const struct udp_place *p, const uint8_t *bytes,
  * recreated interface is a different one, even if it has the same name. */
 bool udp_socket_is_lost(int fd, const struct ip *own);
 
-/* Returns whether this machine has the address. A socket with IP_FREEBIND cannot tell this from its errors,
- * because kernels return EINVAL or ENETUNREACH both for a missing source address and for a missing route. */
+/* Returns whether this machine has the address. This separate test is needed because the errors of a socket
+ * with IP_FREEBIND do not show it: the kernel returns EINVAL or ENETUNREACH both for a missing source address
+ * and for a missing route. */
 bool udp_address_is_here(const struct ip *ip);

@@ -1,13 +1,14 @@
 /* Replay detection: classifies the packets of one sender as new, duplicate or replayed. These functions have
  * no side effects, and a zeroed struct window is the initial state.
  *
- * A sender numbers its messages in increasing order within each incarnation (boot, core), and sends each
- * message on every link. The first copy is delivered, and a further copy on another link shows that this link
- * works. A packet is rejected if it is not newer than the last one on its link, or if it belongs to an
- * incarnation that a later one has replaced.
+ * A sender numbers its messages in increasing order within each incarnation, which is one run of its
+ * haven-core process. It sends each message on every link. The first copy is delivered, and a further copy on
+ * another link shows that this link works. A packet is rejected if it is not newer than the last one on its
+ * link, or if it belongs to an incarnation that a later one has replaced.
  *
- * The window cannot detect a replay to a receiver that has just started and has received nothing yet. The
- * echo in the message covers this case (cluster/message.h). */
+ * A receiver that has just started has nothing to compare with, so this code cannot detect a replay to it.
+ * The state machine handles that case: each message echoes the latest message that the sender has received,
+ * which shows whether the message is recent (cluster/message.h). */
 #pragma once
 
 #include "cluster/message.h"
@@ -17,8 +18,9 @@
 
 #define WINDOW_LINKS 8
 
-/* How many messages a link may lag behind the fastest link; this is over a second at an interval of 20 ms. An
- * older replayed packet cannot even make a dead link look alive. */
+/* How many messages a link may lag behind the fastest link; this is over a second at an interval of 20 ms. A
+ * packet that is further behind is rejected as a replay, so that old packets cannot make a dead link look
+ * alive. */
 #define WINDOW_LAG 64
 
 enum window_verdict {

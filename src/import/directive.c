@@ -68,7 +68,8 @@ bool directive_flag(struct directive *in, const char *keyword)
         return strcmp(said, "no") != 0 && strcmp(said, "off") != 0 && strcmp(said, "false") != 0;
 }
 
-/* A setting that was commented out may still contain a valid password. */
+/* Returns true if a comment line might contain a password. A setting that was commented out may still have a
+ * valid one. */
 static bool may_hold_secret(const char *line)
 {
         if (strstr(line, "stonith_host") || strstr(line, "auth_pass"))

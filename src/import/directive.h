@@ -33,8 +33,9 @@ bool directive_flag(struct directive *in, const char *keyword);
 /* Marks the directive and everything in its block as used. */
 void directive_use_all(struct directive *d);
 
-/* Adds a comment line to those that will be attached to the next directive. `text` excludes the comment
- * character, and is read up to the first newline. A line that might contain a secret is dropped. */
+/* Appends a comment line of the imported file to `waiting`, which collects the comments for the next
+ * directive. `text` excludes the comment character, and is read up to the first newline. A line that might
+ * contain a secret is dropped. */
 void comment_keep(struct growing *waiting, const char *text);
 /* Returns the collected comment lines, or NULL if there are none, and clears the collection. */
 const char *comment_take(struct growing *waiting);

@@ -163,8 +163,9 @@ static void collect_nodes(struct hb *h)
                        "equivalent of autojoin");
 }
 
-/* Imports the ping targets, with which a node tests its network connectivity. They become a ping arbiter if
- * the number of nodes is even, and node health checks if ipfail is used. */
+/* Imports the ping targets, with which a node tests its network connectivity. If the number of nodes is even,
+ * the targets become a ping arbiter. If the file starts ipfail, Heartbeat's helper that moves resources off a
+ * node without connectivity, they also become health checks of the nodes. */
 static void draft_ping(struct hb *h)
 {
         static const char *const words[] = {"ping", "ping6", "ping_group"};
@@ -242,8 +243,8 @@ static void draft_others(struct hb *h)
         }
 }
 
-/* Reports the settings that prevented split brain under Heartbeat. The parameters of a STONITH plug-in are
- * not printed, because they include its password. */
+/* Reports that Heartbeat's protection against split brain (STONITH or a quorum server) is not imported. The
+ * parameters of a STONITH plug-in are not printed, because they include its password. */
 static void report_protection(struct hb *h)
 {
         for (struct directive *d = h->conf->first; d; d = d->next) {

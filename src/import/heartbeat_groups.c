@@ -149,8 +149,9 @@ static void draft_agent(struct line *l, const struct wrapper *w, char *const *pa
                w->name);
 }
 
-/* Escapes a label as udev does in the names of its symbolic links. This is needed because old disks often
- * have their mount point, such as "/data", as their label. */
+/* Returns the name under which udev lists a disk label in /dev/disk/by-label, with special characters
+ * escaped. Such labels are common, because old disks often have their mount point, such as "/data", as their
+ * label. */
 static char *link_name(struct import *im, const char *text)
 {
         char *name = arena_new(&im->arena, 4 * strlen(text) + 1), *to = name;
@@ -331,7 +332,9 @@ static void draft_group(struct hb *h, struct directive *d)
                         draft_ldirectord(&l, strlen(d->word[w]) > 12 ? d->word[w] + 12 : "ldirectord.cf");
         for (size_t w = 1; w < d->count; w++)
                 draft_resource(&l, d->word[w]);
-        if (l.disk) /* A `filesystem` is exclusive by default, and must never be mounted twice. */
+        /* A group with a `filesystem` already defaults to exclusive = data, and does not allow
+         * `accept-split`. */
+        if (l.disk)
                 remark(h->im, REMARK_WRITE, d->at, l.group,
                        "group %s mounts a shared disk, which two nodes must never mount at once, even during "
                        "a network partition; run 'haven check', and add a witness or fence devices if it "

@@ -16,10 +16,10 @@ struct hb {
         const char *failback; /* failback setting for all groups */
 };
 
-/* Handles a line that is blank or contains only a comment, and returns false for any other line. The comment
- * is saved for the next directive. A blank line discards the saved comments, and so does a comment line
- * without text. The packaged sample files, which explain every keyword, put such a line between the
- * explanation and the active setting. */
+/* Returns true if the line is blank or contains only a comment. A comment is added to `waiting`, which
+ * collects the comments for the next directive. A blank line, or a comment line without text, discards the
+ * collected comments. This drops the long explanations in Heartbeat's sample files, which have such a line
+ * between the explanation of a keyword and the setting itself. */
 bool hb_comment(struct growing *waiting, const char *line);
 /* Splits a line into words, ignoring anything after '#', and appends it to `in`. Returns NULL if the line has
  * no words. */

@@ -80,8 +80,9 @@ static const char *own_address(const struct import *im, const char *device)
         return NULL;
 }
 
-/* Determines the nodes' addresses on one link. If this machine is one of two nodes, its ucast peer is the
- * other node. For the first link, /etc/hosts supplies any remaining addresses. */
+/* Determines each node's address on one link. This machine's own address is taken from its interface. In a
+ * cluster of two nodes, the other node's address is the ucast peer. On the first link only, any addresses
+ * that are still unknown are looked up in /etc/hosts. */
 static void find_addresses(struct hb *h, struct medium *m, bool is_first)
 {
         char text[IP_TEXT];

@@ -249,7 +249,8 @@ void import_argument(struct import *im, struct growing *command, const char *wor
 
         for (const char *c = word; *c; c++)
                 plain = plain &&
-                        /* Outside quotes, haven rejects some non-ASCII characters as misleading. */
+                        /* Quote any non-ASCII word, because haven rejects some of these characters outside
+                         * quotes. */
                         isascii(*c);
         grow_text(command, "%s%s", command->text ? " " : "", plain ? word : shell_quote(im, word));
 }

@@ -88,7 +88,8 @@ struct item *item_add(struct import *im, struct item *in, const char *word, cons
 void item_adopt(struct item *in, struct item *from);
 /* Moves all items of `from` into `in`, after the item `after`, or to the beginning if `after` is NULL. */
 void item_insert(struct item *in, struct item *after, struct item *from);
-/* Appends a signature of the contents of `in`. Sections with the same settings have the same signature. */
+/* Appends to `to` a string that describes all contents of `in`. Two sections produce the same string
+ * (signature) if they have the same settings, so the string can serve as a hash table key. */
 void item_sign(struct growing *to, const struct item *in);
 /* Adds a setting whose value is an empty list. */
 struct item *item_empty(struct import *im, struct item *in, const char *word);

@@ -84,8 +84,9 @@ static void read_node(struct ka *k, const char *word)
         k->node_count++;
 }
 
-/* Returns the node's address according to the VRRP instances, or NULL. The address is the node's own source
- * address or, with two nodes, the other node's only unicast peer. */
+/* Returns the node's address according to the VRRP instances, or NULL. The first choice is the source address
+ * in the node's own file. With two nodes, the second choice is the only unicast peer in the other node's
+ * file. */
 static const char *node_address(struct ka *k, int node)
 {
         const char *from = NULL;
@@ -118,8 +119,9 @@ static void draft_nodes(struct ka *k)
                        "keepalived.conf of every node, as in web1=FILE web2=FILE");
 }
 
-/* Returns how long the next-best node waits without advertisements before it takes over, in microseconds
- * (Master_Down_Interval in RFC 5798, 6.1). */
+/* Returns the failure timeout of the instance in microseconds: how long the node with the second-highest
+ * priority waits without advertisements before it takes over (Master_Down_Interval in RFC 5798, 6.1).
+ * `advert` is the advertisement interval. */
 static int64_t silence(struct ka *k, const struct ka_instance *i, int64_t advert)
 {
         const struct ka_group *g = i->group;
@@ -192,8 +194,8 @@ static bool is_sample(const char *address)
         return strcmp(address, "acassen") == 0 || (n > 13 && strcmp(address + n - 13, "@firewall.loc") == 0);
 }
 
-/* Returns whether any part of the block sends mail. If `servers_do` is set, a real server does so by
- * default. */
+/* Returns true if the block or any nested block enables mail with smtp_alert. If `servers_do` is true, any
+ * real_server counts too, because keepalived then sends mail about real servers by default. */
 static bool sends_mail(const struct directive *in, bool servers_do)
 {
         for (const struct directive *d = in->first; d; d = d->next)
@@ -289,7 +291,8 @@ static const struct reason reasons[] = {
         {"strict_mode", NULL},
         {"vrrp_garp_interval", NULL},
         {"vrrp_gna_interval", NULL},
-        {"vrrp_garp_master_refresh", NULL}, /* unused only without a virtual IP */
+        /* This keyword is left unimported only if there is no virtual IP to announce. */
+        {"vrrp_garp_master_refresh", NULL},
         {"vrrp_garp_master_refresh_repeat", NULL},
         {"garp_master_refresh", NULL},
         {"garp_master_delay", NULL},

@@ -7,7 +7,8 @@
 
 #define REPEAT_MAX 20
 
-/* The nodes share one configuration, so the shortest interval and the highest count apply. */
+/* haven uses one configuration on all nodes. If the nodes' files differ, the shortest interval and the
+ * highest repeat count are used. */
 void ka_draft_announcements(struct ka *k, const struct ka_instance *i, struct item *address)
 {
         const struct directive *shortest = NULL;

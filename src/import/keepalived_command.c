@@ -28,7 +28,8 @@ static const char *next_word(struct import *im, const char **at)
         return word.text ? word.text : "";
 }
 
-/* Returns whether the word can only be the beginning of a shell command. */
+/* Returns true if a command that starts with this word can only be meant for a shell, because the word is a
+ * shell keyword or contains shell syntax. */
 static bool is_shell_syntax(const char *word)
 {
         return word[0] != '/' && (strpbrk(word, SHELL_SPECIAL "=") ||
@@ -80,7 +81,8 @@ struct ka_account ka_account(struct ka *k, int node, const struct directive *d, 
                 return (struct ka_account){d->word[word], directive_word(d, word + 1), true};
         if (global && global->count > 1)
                 return (struct ka_account){global->word[1], directive_word(global, 2), true};
-        if (has_script_security(k, node)) /* keepalived then refuses to fall back to root. */
+        /* With enable_script_security, keepalived never runs such a script as root. */
+        if (has_script_security(k, node))
                 return (struct ka_account){"keepalived_script", "", false};
         return (struct ka_account){getpwnam("keepalived_script") ? "keepalived_script" : "root", "", false};
 }

@@ -88,7 +88,8 @@ static const char *value_of(const struct directive *in, const char *keyword)
         return d ? directive_word(d, 1) : "";
 }
 
-/* Returns a key that must be unique among the multicast instances of one node. */
+/* Returns a string made of the instance's virtual_router_id, interface, multicast address and IP version.
+ * keepalived does not start if two multicast instances in one file agree in all of these. */
 static const char *multicast_key(struct import *im, const struct directive *instance)
 {
         const struct directive *address = first_entry(instance, "virtual_ipaddress");

@@ -122,7 +122,9 @@ static bool can_be_account(const char *word)
         return word[0] && !strchr("-$", word[0]);
 }
 
-/* keepalived ignores a notify script whose user or group does not exist. */
+/* Checks the user and group that follow the command of a notify script, because keepalived ignores the script
+ * if they do not exist. Drops the script if the words cannot be account names at all. Only adds a remark if
+ * the account is merely missing on this machine. */
 static void drop_script_without_account(struct import *im, struct directive *d)
 {
         if (!can_be_account(d->word[2]) || (d->count > 3 && !can_be_account(d->word[3]))) {
@@ -140,8 +142,9 @@ static void drop_script_without_account(struct import *im, struct directive *d)
         }
 }
 
-/* In keepalived, only the first word after the keyword is the command line. For a notify script, the next
- * words are a user and a group. */
+/* Handles the words that follow a script's command. keepalived takes only the first word after the keyword as
+ * the command line, so a command with arguments must be quoted. For a check script, further words are
+ * ignored, and are dropped here. For a notify script, they are a user and a group. */
 static void drop_unquoted_arguments(struct import *im, struct directive *d)
 {
         const char *keyword = directive_word(d, 0);

@@ -31,10 +31,12 @@ struct ka_group {
         struct directive *sync[KA_NODES]; /* the vrrp_sync_group block in each node's file, or NULL */
         int order[KA_NODES], node_count;  /* node indexes, highest priority first */
         int priority[KA_NODES];           /* indexed by node; 0 if the node is not in the group */
-        int bonus[KA_NODES];              /* priority that successful track scripts add */
-        bool weighs;                      /* a tracked item has a weight; `at` is the first such entry */
+        /* Total priority that tracked items with a positive weight add while they succeed. */
+        int bonus[KA_NODES];
+        bool weighs; /* True if a tracked item has a weight. `at` is the location of the first such item. */
         struct place at;
-        bool counts; /* the priority values matter, not only their order */
+        /* True if the priority values matter, and not only their order, so `preference` must be written. */
+        bool counts;
         struct ka_group *next;
 };
 
@@ -68,8 +70,9 @@ struct ka_account {
         const char *user, *group; /* an empty group means the user's primary group */
         bool is_named;            /* false if keepalived's default applies */
 };
-/* Returns the account that the words of `d` from index `word` name, or else the one from script_user or
- * keepalived's default. `d` can be NULL. */
+/* Returns the account under which keepalived runs a script. The user and group are the words of `d` starting
+ * at index `word`. If `d` is NULL or has no such words, they come from script_user, or else from keepalived's
+ * default. */
 struct ka_account ka_account(struct ka *k, int node, const struct directive *d, size_t word);
 /* Sets the user of the command check that was made from `script`, a vrrp_script or MISC_CHECK block. */
 void ka_draft_user(struct ka *k, int node, struct directive *script, struct item *check);

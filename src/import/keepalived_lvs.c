@@ -55,8 +55,9 @@ static const char *real_port(const struct lvs *l, const struct directive *real)
                                                                              : l->port;
 }
 
-/* Returns the port that a checker connects to, or NULL if that is real_port(). keepalived checks the port of
- * the real_server line even if the forwarding method cannot send connections there. */
+/* Returns the port that a keepalived health check (checker) connects to, or NULL if that is the same as
+ * real_port(). The two can differ with direct routing and tunneling. Connections then go to the virtual
+ * service's port, but keepalived still checks the port on the real_server line. */
 static const char *check_port(const struct lvs *l, const struct directive *real, struct directive *checker)
 {
         const struct directive *port = directive_use(checker, "connect_port");
@@ -564,7 +565,8 @@ static void draft_server(struct lvs *l)
         struct directive *entries = NULL;
         bool all = directive_flag(l->server, "inhibit_on_failure"), inhibit = false, removes = false;
 
-        directive_use(l->server, "delay_loop"); /* Do not report it: without checks, it has no effect. */
+        /* Mark delay_loop as used, so that it is not reported as unimported if there are no checks. */
+        directive_use(l->server, "delay_loop");
         l->method = method ? method : kind;
         l->forward = l->method ? forward_word(directive_word(l->method, 1)) : "masq";
         l->port = directive_word(l->server, 2);

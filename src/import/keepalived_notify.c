@@ -120,8 +120,10 @@ static struct route_words read_route(struct ka *k, const struct directive *d, co
         return r;
 }
 
-/* As in keepalived, a route is added in front of the node's own route to the same destination, and has the protocol 18. The
- * node's own route is therefore neither replaced nor deleted. */
+/* Appends to `s` the ip(8) commands that add and remove the entries of the block `word`. `object` is "route"
+ * or "rule". As in keepalived, a route is added in front of any existing route to the same destination, and
+ * is marked with protocol 18. The node's own route to that destination is therefore neither replaced nor
+ * deleted. */
 static void take_routes(struct ka *k, struct directive *in, const char *word, const char *object,
                         struct steps *s)
 {
@@ -279,7 +281,9 @@ static void draft_told(struct ka *k, struct ka_group *g)
                 draft_work(k, g, &first);
                 return;
         }
-        g->counts = true; /* The scripts receive the priority as an argument. */
+        /* Keep the priority values in `preference`, because the scripts receive the priority as an
+         * argument. */
+        g->counts = true;
         if (first.plain)
                 item_set(k->im, g->item, "notify", "%s", first.plain);
         else

@@ -180,8 +180,9 @@ static char *next_word(struct reader *r, const char **at, bool *ret_quoted)
         return arena_text(&r->im->arena, r->letters, (size_t)(to - r->letters));
 }
 
-/* Returns whether it is harmless that an include matches nothing. This is true for a wildcard pattern whose
- * directory exists; any other file is really missing. */
+/* Returns true if it is harmless that an include matches no file. That is the case for a wildcard pattern
+ * whose directory exists. In any other case, a file that the configuration needs is missing on this
+ * machine. */
 static bool may_find_nothing(struct reader *r, const char *pattern)
 {
         const char *slash = strrchr(pattern, '/'), *file = slash ? slash + 1 : pattern;
@@ -209,7 +210,8 @@ static void include(struct reader *r, const struct directive *d, struct place at
                 return;
         }
         size_t top = strcspn(pattern + 1, "/") + 1;
-        /* The main file might be a copy from another node. */
+        /* Warn about an absolute include outside the main file's top-level directory. The main file might be
+         * a copy from another node, whereas the included file is this machine's own. */
         if (pattern[0] == '/' && strncmp(pattern, at.file, top) != 0)
                 remark(r->im, REMARK_OTHER, at, NULL,
                        "%.40s %.200s was read from this machine; verify that the included files are the same "

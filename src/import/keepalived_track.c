@@ -170,8 +170,9 @@ static int weight_of(const struct directive *line, struct directive *of)
         return ka_number(directive_use(of, "weight"), 0);
 }
 
-/* Converts a weight to a penalty. A negative weight is subtracted on failure, and a positive weight is added
- * on success. In both cases, a failure lowers the priority by the absolute value. */
+/* Records a tracked item's weight as the `penalty` of its check. keepalived subtracts a negative weight on
+ * failure, and adds a positive weight on success. In both cases, a failure lowers the priority by the
+ * absolute value. A positive weight is therefore also added to the node's base preference (`bonus`). */
 static void weigh(struct tracked *what, struct ka_group *g, int node, int weight, struct place at)
 {
         what->penalty[node] = weight > 1000 ? 1000 : weight < -1000 ? 1000 : abs(weight);
@@ -318,8 +319,8 @@ static bool has_address_on(struct directive *instance, const char *word, const c
         return false;
 }
 
-/* keepalived always tracks the interface of an instance. haven does so automatically only for an interface
- * that has a virtual IP, so any other interface needs an explicit check. */
+/* Adds a check of the instance's own interface if haven needs one. keepalived always tracks that interface.
+ * haven does so automatically only if the interface has a virtual IP. */
 static void track_own_interface(struct tracking *t, const struct ka_instance *i, int node)
 {
         struct directive *own = directive_use(i->of[node], "interface");
@@ -332,9 +333,9 @@ static void track_own_interface(struct tracking *t, const struct ka_instance *i,
         add_tracked(t, i->group, node, &(struct entry){TRACK_INTERFACE, line, line, 0});
 }
 
-/* Adds the tracked item as a check in the node sections. This matches keepalived: a node check runs on every
- * node all the time, so the group can return when the check recovers. However, a node check affects all
- * groups on the node. */
+/* Adds the tracked item as a check in the node sections, rather than in a group. As in keepalived, such a
+ * check runs on every node all the time, so the group can return to a node when the check recovers there. The
+ * drawback is that a node's check affects all groups on that node. */
 static void draft(struct ka *k, struct tracked *what)
 {
         for (int n = 0; n < k->node_count; n++) {

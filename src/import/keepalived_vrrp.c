@@ -25,7 +25,8 @@ static const char *number_of(struct ka *k, struct directive *d)
         return number ? arena_format(&k->im->arena, "%s %d", directive_word(number, 1), six) : "";
 }
 
-/* A later "state BACKUP" does not override MASTER. */
+/* Returns true if the instance has a line "state MASTER" on this node. A later "state BACKUP" does not
+ * override that line. */
 static bool is_master(const struct ka_instance *i, int node)
 {
         bool master = false;
@@ -167,8 +168,9 @@ static void order_nodes(struct ka *k, const struct ka_instance *i)
                        i->name, k->node[g->order[0]].name, k->node[g->order[1]].name);
 }
 
-/* Returns why keepalived ignores nopreempt and preempt_delay in the instance, or NULL if it does not. In
- * strict mode, the priority alone determines the initial state. */
+/* Returns the setting that makes keepalived ignore nopreempt and preempt_delay for the instance on this node:
+ * "priority 255" or "state MASTER". Returns NULL if there is none. "state MASTER" does not count in strict
+ * mode, where the priority alone determines the initial state. */
 static const char *always_preempts(struct ka *k, const struct ka_instance *i, int node)
 {
         if (i->priority[node] == KA_OWNER)
@@ -224,8 +226,8 @@ static void draft_failback(struct ka *k, const struct ka_instance *i, int best)
         }
 }
 
-/* Reports an instance whose failback behavior differs from that of its sync group, which follows its first
- * instance. */
+/* Reports an instance whose failback settings cannot be kept. All instances of a sync group become one haven
+ * group, which takes its `failback` setting from the first instance. */
 static void join_failback(struct ka *k, const struct ka_instance *i)
 {
         const struct item *failback = item_find(i->group->item, "failback");
@@ -269,8 +271,8 @@ void ka_vrrp(struct ka *k)
         }
 }
 
-/* Records the group of each virtual IP, so that a director can be added to the group before the addresses
- * are. */
+/* Records in `k->owners` the group that each virtual IP of the instance belongs to. Directors are added
+ * before the addresses, and use this table to find their group. */
 static void note_owners(struct ka *k, const struct ka_instance *i, const char *word)
 {
         char text[IP_TEXT];
@@ -323,7 +325,8 @@ static const char *device_of(struct ka *k, const struct ka_instance *i)
         return device;
 }
 
-/* Sets 'broadcast' unless haven derives the same address. "+" and "-" are the last and the first address of the subnet. */
+/* Sets `broadcast` to the address `given`, unless haven would derive the same address itself. In keepalived,
+ * "+" means the last address of the subnet, and "-" means the first. */
 static void draft_broadcast(struct ka *k, struct item *address, const struct ip *ip, uint8_t bits,
                             const char *given)
 {
@@ -483,7 +486,8 @@ static void audit_block(struct ka *k, const struct directive *in, const struct n
         }
 }
 
-/* Compares the files with the draft, regardless of how the instances were translated. */
+/* This is a safety net that does not depend on how the instances were translated. It searches the input files
+ * for virtual IPs and verifies that each one is in the draft. */
 void ka_audit_addresses(struct ka *k)
 {
         struct names drafted = {.arena = &k->im->arena};

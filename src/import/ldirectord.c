@@ -44,8 +44,9 @@ static const char *endpoint(struct import *im, const struct ip *ip, uint16_t por
         return arena_format(&im->arena, "%s%s%s:%u", six ? "[" : "", text, six ? "]" : "", port);
 }
 
-/* Returns whether the setting can be copied to the new file. If the check supports `password-file`, its
- * password is not copied, and that setting is added instead. */
+/* Returns true if the setting `w` may be copied to the new file. Returns false for `password` if this type of
+ * check also has `password-file`. In that case, adds `password-file` to the check instead, and asks the
+ * operator to create the file. */
 static bool keep_password(struct ld *l, struct item *check, const struct word *w)
 {
         const struct word *file;
@@ -65,8 +66,8 @@ static bool keep_password(struct ld *l, struct item *check, const struct word *w
         return false;
 }
 
-/* Adds a check section with the settings that differ from the defaults, using the configuration's keyword
- * table to format them. */
+/* Adds a check section with those settings of `c` that differ from the defaults. The settings table
+ * (config/words.h) formats the values. */
 static void draft_check(struct ld *l, struct item *in, const struct config_check *c,
                         const struct ldirectord_server *s)
 {
@@ -99,7 +100,8 @@ static void draft_check(struct ld *l, struct item *in, const struct config_check
                                 import_report_placeholders(im, values.text[v], (struct place){l->path, 0});
                                 const char *value = import_for_any_server(im, values.text[v], address, port);
                                 size_t bytes = strlen(PERL_MARK_BYTES);
-                                /* Match characters instead of bytes, as users expect. */
+                                /* Write the ordinary prefix for a Perl expression, which matches characters
+                                 * instead of bytes. */
                                 if (strncmp(value, PERL_MARK_BYTES, bytes) == 0)
                                         value = arena_format(&im->arena, "%s%s", PERL_MARK, value + bytes);
                                 if (w->list)

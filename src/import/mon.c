@@ -34,9 +34,9 @@ static void add_host(struct mon *m, struct item *watch, const char *host, struct
         members->odd |= host[0] != '*' && !is_host(host);
 }
 
-/* Adds the watch's hosts. If a member of the hostgroup is not a host, but for example a file system, all
- * members must go on the monitor's command line. Returns them as arguments in that case, and NULL
- * otherwise. */
+/* Adds the members of the watch's hostgroup to its `hosts` setting, and normally returns NULL. A mon
+ * hostgroup can also have members that are not hosts, such as file systems. In that case, returns all members
+ * as a string of arguments, which the caller must put on the monitor's command line. */
 static const char *draft_hosts(struct mon *m, struct item *watch, const struct directive *d)
 {
         struct directive *group = names_find(&m->hosts, directive_word(d, 1));

@@ -8,8 +8,8 @@
 #include <string.h>
 #include <unistd.h>
 
-/* The monitors that have a built-in equivalent in haven, provided that take_arguments() understands all of
- * their arguments. */
+/* The mon monitors that have an equivalent among haven's check types. A monitor is converted only if
+ * take_arguments() understands all of its arguments. Otherwise it is run as a command. */
 static const struct {
         const char *monitor, *kind;
         const char *port; /* default port of a tcp check */

@@ -99,7 +99,8 @@ struct parse {
         struct growing comment;
 };
 
-/* Like strtok_r(), but with the quoting of Perl's quotewords(), by which mon splits a command. */
+/* Returns the next argument of a command and advances `*at`, or returns NULL at the end. Quotes are handled
+ * as in Perl's quotewords(), which mon uses. The string is modified in place. */
 static char *next_argument(char **at)
 {
         char *from = *at + strspn(*at, " \t"), *word = from, *to = from, quote = 0;

@@ -167,8 +167,9 @@ static void collect_units(struct pcm *p)
         for (struct directive *e = p->root; e; e = element_next(p->root, e))
                 if (element_is(e, "primitive") || element_is_set(e))
                         names_put(&p->resources, element_get(e, "id"), e);
-        /* Process containers first. In crm syntax, the members are defined before their container and at the
-         * same level. */
+        /* Create the units for clones and groups before those for primitives. In crm syntax, a primitive is
+         * defined at the top level, before the group that contains it, and would otherwise become a unit of
+         * its own. */
         static const char *const order[] = {"clone", "master", "bundle", "group", "primitive"};
         for (size_t i = 0; i < COUNT(order); i++)
                 for (struct directive *e = p->root; e; e = element_next(p->root, e))
@@ -222,9 +223,10 @@ static bool has_only_addresses(const struct item *group)
         return true;
 }
 
-/* Sets the group's protection against split brain. Pacemaker fences a failed node before it recovers any
- * resource. haven does that for all groups only with 'arbiter fence', and otherwise only for groups with
- * exclusive data. A majority is sufficient to protect an address. */
+/* Sets the group's protection against split brain to match Pacemaker's, which fences a failed node before it
+ * recovers any resource. With `arbiter fence`, haven does the same for all groups. With other arbiters, haven
+ * waits for fencing only in groups with exclusive = data, so that setting is added. A group of only virtual
+ * IPs does not need it if a majority decides. */
 static void draft_protection(struct pcm *p, const struct pcm_unit *u, bool data)
 {
         bool fence_arbiter = p->arbiter && strcmp(p->arbiter->title, "fence") == 0,
@@ -233,7 +235,8 @@ static void draft_protection(struct pcm *p, const struct pcm_unit *u, bool data)
         if (u->everywhere || p->node_count < 2)
                 return;
         if (p->fences || (p->watchdog && majority)) {
-                /* Only groups with exclusive data wait for the unfencing. */
+                /* Unfencing requires the setting too, because only groups with exclusive = data wait for
+                 * it. */
                 if ((!fence_arbiter && !(majority && has_only_addresses(u->item))) ||
                     (p->unfences && !has_only_addresses(u->item)))
                         pcm_group_set(p, u->item, "exclusive", "data", false);
@@ -371,8 +374,8 @@ static const char *take_words(struct pcm *p, int count, char *const *word)
         return corosync ? corosync : access(COROSYNC_CONF, R_OK) == 0 ? COROSYNC_CONF : NULL;
 }
 
-/* Marks elements as used so that they are not reported as unknown keywords: the containers, and the elements
- * that the audit and pcm_report_options() cover. */
+/* Marks two kinds of element as used, so that the final report does not list them as unknown keywords: the
+ * pure containers, and the elements that the audit or pcm_report_options() has already reported on. */
 static void use_known_elements(struct pcm *p)
 {
         static const char *const containers[] = {"cib",   "configuration", "crm_config",
@@ -454,7 +457,9 @@ void import_pacemaker(struct import *im, int count, char *const *word)
                 remark(im, REMARK_WRITE, p.at, item_section(im, NULL, "group", "NAME"),
                        "add a group to the new configuration: the Pacemaker configuration defines no "
                        "resources");
-        pcm_audit(&p); /* This must run before 'require' puts banned nodes back into the lists. */
+        /* Audit first. pcm_draft_conditions() below adds banned nodes back to the `nodes` lists and excludes
+         * them with `require` instead, and the audit would mistake that for a lost ban. */
+        pcm_audit(&p);
         for (const struct pcm_unit *u = p.unit; u; u = u->next)
                 if (u->item && !u->user)
                         pcm_draft_conditions(&p, u);

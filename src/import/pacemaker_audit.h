@@ -1,6 +1,7 @@
-/* The audit, which compares the finished draft with the input of a Pacemaker import.
+/* The audit, a final check of a Pacemaker import that compares the draft (the new configuration) with the
+ * input.
  *
- * The audit reads the elements of the input and the sections of the draft. It is independent of the
+ * The audit reads only the elements of the input and the sections of the draft. It does not trust the
  * translation's own bookkeeping: it ignores the `used` marks and the units' scores and links, and uses the
  * texts from pcm_explain() only in its report. Anything that it cannot find in the draft is reported, as
  * REMARK_UNSAFE if the loss makes the cluster less safe. */
@@ -15,7 +16,8 @@ struct audit_group {
         unsigned visit;
 };
 
-/* The position in the draft of an input resource and all of its members. */
+/* Where a Pacemaker resource has ended up in the draft. For a group or clone, this covers all of its
+ * members. */
 struct audit_place {
         const struct item *section; /* the section of a primitive */
         struct audit_group *group;  /* NULL if the resource is in no group */

@@ -43,8 +43,8 @@ static struct audit_group *unit_of(struct audit_group *g)
         return root;
 }
 
-/* Merges the groups that 'with' links. The setting is symmetric and transitive, except for a group that runs
- * everywhere. */
+/* Joins the groups that `with` links into sets, so that unit_of() returns the same root for all groups that
+ * run together. `with` is symmetric and transitive, except when it names a group that runs everywhere. */
 static void join_units(struct audit *a)
 {
         for (size_t i = 0; i < a->groups.size; i++) {
@@ -100,8 +100,9 @@ static bool order_holds(struct audit *a, const struct term *first, const struct 
                starts_before(a, (stops ? then : first)->place, (stops ? first : then)->place);
 }
 
-/* Returns whether the term refers to the unpromoted instances of a promotable resource too. A haven group
- * represents only the promoted instance. */
+/* Returns true if the term names a promotable resource without restricting it to the promoted role. The term
+ * then also covers the unpromoted instances (replicas). A haven constraint cannot express that, because a
+ * haven group stands only for the promoted instance. */
 static bool means_replicas(const struct term *t)
 {
         return t->place->promotable && !pcm_role_is_promoted(t->qualifier);
@@ -134,7 +135,9 @@ static bool apart_holds(const struct directive *e, const struct term *rsc, const
                 return true;
         if (with->place->promotable && pcm_role_is_unpromoted(with->qualifier) && !means_replicas(rsc) &&
             unit_of(g) == unit_of(other))
-                return true; /* The resource runs with the promoted instance. */
+                /* The resource runs with the promoted instance, so it never shares a node with an unpromoted
+                 * one. */
+                return true;
         return !means_replicas(rsc) && !means_replicas(with) &&
                (item_has(g->item, "apart", other->item->title) ||
                 item_has(other->item, "apart", g->item->title));
@@ -182,7 +185,8 @@ static double score_of(const struct directive *e)
         return *score ? pcm_score(score) : INFINITY;
 }
 
-/* Audits one pair of resources, where `x` precedes `y` in the constraint. */
+/* Returns how much of the constraint `e` the draft loses for one pair of resources, where `x` precedes `y` in
+ * the constraint. If anything is lost, sets `*ret_why` to the reason. */
 static enum loss audit_pair(struct audit *a, const struct directive *e, const struct term *x,
                             const struct term *y, const char **ret_why)
 {
@@ -236,7 +240,8 @@ static void audit_relation(struct audit *a, const struct directive *e)
                         worst = loss > worst ? loss : worst;
                 }
         if (readable && count == 1 &&
-            term[0].place->missing) { /* probably a tag or a template for several resources */
+            /* A single unknown name is probably a tag or a template that stands for several resources. */
+            term[0].place->missing) {
                 why = "the constraint names a tag, a template or an unknown resource";
                 worst = isinf(score_of(e)) ? LOSS_UNSAFE : LOSS_HARMLESS;
         }
@@ -245,8 +250,9 @@ static void audit_relation(struct audit *a, const struct directive *e)
                              why);
 }
 
-/* Audits one score of a location constraint. `scored` is the constraint itself, or one of its rules. A ban is
- * enforced if the node is not in the group's list. */
+/* Returns how much of a location constraint the draft loses for one score. `scored` is the constraint itself,
+ * or one of its rules. A ban (score -INFINITY) counts as enforced if the banned node is not in the group's
+ * `nodes` list. */
 static enum loss audit_score(const struct audit *a, const struct directive *e, const struct directive *scored,
                              const struct audit_place *place)
 {

@@ -119,7 +119,8 @@ static bool has_majority(const struct audit *a)
         return a->p->node_count % 2 || has_arbiter(a, "disk") || has_arbiter(a, "majority");
 }
 
-/* A watchdog replaces a fence device only if one side of a partition is certain to lose the quorum. */
+/* Returns true if the draft's watchdog can replace fence devices. That requires that one side of a network
+ * partition is certain to lose the quorum, and so resets itself. */
 static bool is_self_fencing(const struct audit *a)
 {
         return item_find(&a->im->root, "watchdog") && has_majority(a);

@@ -30,8 +30,9 @@ static long long load_of(const struct pcm_unit *u, const char *name)
         return load;
 }
 
-/* Returns the total load divided by the capacity of the smallest node. An attribute with a value of at most 1
- * never limits placement. */
+/* Returns how scarce the utilization attribute `name` is: the total load of all units divided by the capacity
+ * of the smallest node. If the result is at most 1, everything fits on any node, so the attribute never
+ * limits placement. */
 static double pressure(const struct pcm *p, const char *name)
 {
         double load = 0, least = INFINITY;
@@ -104,8 +105,9 @@ static struct pcm_unit *group_of(struct pcm_unit *u)
         return u->user ? u->user : u;
 }
 
-/* Sets the groups' priorities. Of two resources that must be apart, Pacemaker stops the one whose constraint
- * names the other, so the other one gets a higher priority. */
+/* Sets the groups' `priority`. If two resources must be apart and only one node is left, Pacemaker stops the
+ * dependent resource (the "rsc" of the constraint) and keeps the other one. That other group therefore gets
+ * the higher priority. */
 void pcm_draft_priorities(struct pcm *p)
 {
         bool raised = true;

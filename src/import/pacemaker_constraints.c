@@ -27,8 +27,9 @@ static double score_of(const struct directive *scored)
         return *element_get(scored, "score") ? pcm_score(element_get(scored, "score")) : INFINITY;
 }
 
-/* Visits the pairs within a sequential set. Each member depends on the previous one, or on all earlier ones
- * if they must be apart. */
+/* Calls `on_pair` for the pairs of resources within a sequential resource set. Each member is paired with its
+ * neighbor only. If the members must be apart (a negative score), each is paired with all others, because
+ * that relation is not transitive. */
 static void pairs_within(struct pcm *p, const struct directive *e, const struct directive *set,
                          relation *on_pair)
 {
@@ -44,8 +45,9 @@ static void pairs_within(struct pcm *p, const struct directive *e, const struct 
         }
 }
 
-/* Visits the pairs between a set and the next one. Of a sequential set, only the member at the boundary is
- * needed, because the other pairs follow by transitivity. */
+/* Calls `on_pair` for the pairs of resources between `set` and the following set. From a sequential set, only
+ * the member at the boundary is used, because the other pairs follow by transitivity. All members are used if
+ * the set is not sequential, or if the resources must be apart. */
 static void pairs_between(struct pcm *p, const struct directive *e, const struct directive *set,
                           relation *on_pair)
 {
@@ -245,8 +247,8 @@ static void take_order(struct pcm *p, const struct directive *e, const struct di
                        element_get(e, "id"), then->title, first->title, why, then->title, first->title);
 }
 
-/* Reports a colocation that allows more placements in Pacemaker than 'with' does. 'with' always requires the
- * same node, refers to the promoted instance, and applies in both directions. */
+/* Adds a remark if haven's `with` is stricter than the Pacemaker colocation that it replaces. `with` always
+ * requires the same node, always refers to the promoted instance, and binds both groups to each other. */
 static void report_narrowing(struct pcm *p, const struct directive *e, struct side a, struct side b)
 {
         const char *why = NULL, *attribute = element_get(e, "node-attribute");

@@ -253,8 +253,9 @@ static bool is_sequential(const struct crm *c, size_t w)
 }
 
 /* Parses "order ID SCORE: A[:ACTION] B..." or "colocation ID SCORE: A[:ROLE] B...". `qualifier` is "action"
- * or "role". A set ends at a bracket, and where the qualifier changes. A constraint with only two resources
- * has two sets, so that the first is colocated with the second. */
+ * or "role". The resources are stored in resource sets, as in XML. A new set begins at each bracket, and
+ * wherever the action or role changes. If there are only two resources, each gets its own set, so that the
+ * first is colocated with the second. */
 static void take_relation(struct crm *c, const char *name, const char *qualifier)
 {
         struct arena *a = &c->im->arena;

@@ -64,7 +64,8 @@ static void read_words(struct import *im, const char *text, const char *resource
 {
         const char *word[WORDS], *w;
         size_t count = 0;
-        int depth = 0, other_volume = 0; /* the depth of a further volume that is being skipped */
+        /* `other_volume` is the brace depth of a later volume whose block is being skipped, or 0. */
+        int depth = 0, other_volume = 0;
         bool ours = false;
 
         while ((w = next_word(im, &text))) {
@@ -195,9 +196,9 @@ static bool precedes(struct pcm *p, struct pcm_unit *from, const struct pcm_unit
         return false;
 }
 
-/* Returns whether the disk of `clone` can be merged into the group of `u`. The disk becomes the group's first
- * resource, so no other unit may be ordered between the clone and `u`, and `u` must not be ordered before the
- * clone. The group must also have all nodes of the disk, and the same initial state. */
+/* Returns true if the DRBD disk of `clone` can become the first resource of the group of `u`. That must not
+ * change the start order: `u` must not start before the clone, and no other unit may start between the two.
+ * The group must also have as many nodes as the clone, and a compatible initial state. */
 static bool can_receive(struct pcm *p, struct pcm_unit *u, struct pcm_unit *clone)
 {
         if (!pcm_is_group(u) || !u->node_count || u->node_count != clone->node_count || u->disk ||
@@ -247,7 +248,8 @@ static struct pcm_disk *read_disk(struct pcm *p, struct directive *e)
         return disk;
 }
 
-/* A disk that no unit can receive becomes a group of its own. */
+/* Merges each DRBD clone into a unit that is colocated with it. The first pass considers only units that name
+ * the DRBD device. A clone that fits into no unit becomes a group of its own. */
 void pcm_assign_disks(struct pcm *p)
 {
         for (struct pcm_unit *u = p->unit; u; u = u->next)

@@ -26,7 +26,8 @@ struct directive *element_next(const struct directive *root, struct directive *e
         return e == root ? NULL : e->next;
 }
 
-/* The set with the highest score takes precedence. Among sets with equal scores, the first one does. */
+/* A resource can have several attribute sets that define the name. The set with the highest score takes
+ * precedence. Among sets with equal scores, the first one does. */
 const char *element_value(struct directive *resource, const char *in, const char *name)
 {
         const char *value = NULL;

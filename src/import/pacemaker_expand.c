@@ -34,8 +34,8 @@ static void set_attribute(struct expansion *x, struct directive *e, const char *
         e->count += 2;
 }
 
-/* Copies an element with its children. The budget is checked before an expansion and not during it, so that
- * no copy is partial. */
+/* Appends a deep copy of `from` to `in`, and deducts the copied elements from `x->budget`. The budget is not
+ * enforced here. Callers test it before they start an expansion, so that no copy is left incomplete. */
 static struct directive *copy(struct expansion *x, const struct directive *from, struct directive *in)
 {
         struct directive *e = directive_new(x->p->im, in, from->at, from->count, from->word);
@@ -158,8 +158,8 @@ static int selects(const struct pcm *p, const struct directive *e, const struct 
         return found;
 }
 
-/* Appends a copy of the constraint for each selected resource, and turns the original into an element that
- * nothing reads. */
+/* Replaces a location constraint for several resources with one copy for each selected unit. The original is
+ * disabled by removing its words. If the constraint cannot be expanded, the original stays in place. */
 static void expand_location(struct expansion *x, struct directive *e)
 {
         for (const struct pcm_unit *u = x->p->unit; u; u = u->next) {

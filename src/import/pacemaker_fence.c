@@ -27,7 +27,9 @@ static bool is_listed(const char *word, const char *list)
         return text_has_word(list, word);
 }
 
-/* These agents cut a node off from storage or from the network, or wait for its crash dump. Their "on" action undoes the fencing. */
+/* Returns true if haven must never call the agent's "on" action as part of fencing. These agents do not
+ * switch the power: they cut a node off from storage or from the network, or wait for its crash dump. Their
+ * "on" action would undo the fencing. */
 static bool never_switches_on(const char *agent)
 {
         return is_listed(
@@ -132,9 +134,9 @@ static void collect_levels(struct pcm *p)
                         l->applies[n] &= pcm_level_rank(l->e) == rank[n];
 }
 
-/* Returns whether the agent selects the machine by name, and fails for a name that it does not know.
- * Pacemaker asks such a device for its list of machines. An agent for a single BMC ignores the name, and
- * would power off the wrong node. */
+/* Returns true if the agent selects the machine by its name, and fails for a name that it does not know. Only
+ * such a device can safely be asked which nodes it controls, as Pacemaker does. In contrast, an agent for a
+ * single BMC ignores the name, and would power off the wrong node. */
 static bool selects_by_name(const struct device *d)
 {
         return is_listed(
@@ -182,8 +184,9 @@ static bool find_targets(struct pcm *p, struct device *d, const struct pcm_unit 
         return false;
 }
 
-/* Assigns the device's level for each node. Without a topology, Pacemaker tries one device after another,
- * whereas all devices of one haven level must succeed. Each device then gets a level of its own. */
+/* Sets `d->levels`, the fencing levels at which each node uses the device. If the node has a fencing
+ * topology, the levels come from there. Without one, Pacemaker tries the devices one after another until one
+ * succeeds. In haven, all devices of one level must succeed, so each device then gets a level of its own. */
 static void assign_levels(struct pcm *p, struct device *d, int last_level[static NODES_MAX])
 {
         for (int n = 0; n < p->node_count; n++) {
@@ -203,8 +206,10 @@ static void assign_levels(struct pcm *p, struct device *d, int last_level[static
 
 /* --- device parameters --- */
 
-/* Returns whether the device's plug must not be imported. For fence_scsi and fence_mpath, haven's plug is the
- * reservation key. Pacemaker's plug for fence_scsi is a corosync node, which haven does not have. */
+/* Returns true if the node's Pacemaker plug must not be imported, because haven would mistake it for a
+ * reservation key. With fence_scsi and fence_mpath, haven's `plug` setting holds that key. Pacemaker's plug
+ * for fence_scsi is a corosync node name instead. For fence_mpath, the plug is not a key if it is only the
+ * node's name, or if the `key` parameter is set. */
 static bool plug_is_no_key(const struct pcm *p, const struct device *d, int node)
 {
         return strcmp(d->agent, "fence_scsi") == 0 ||
@@ -278,7 +283,8 @@ static void draft_option(struct pcm *p, struct item *f, const struct device *d, 
                 remark(im, REMARK_OTHER, at, f,
                        "parameter %.60s of fence device %s is a secret and was copied; keep the new file readable only by root (mode 600)",
                        name, d->id);
-        /* An agent may give a secret any name, so only well-known parameters leave the file readable for everyone. */
+        /* An agent may give a secret any name. The new file is therefore treated as secret unless this
+         * parameter is known to be harmless. */
         im->secret |=
                 is_secret(name, value) ||
                 !is_listed(
@@ -471,8 +477,9 @@ static void draft_device(struct pcm *p, const struct pcm_unit *u, const struct p
         }
 }
 
-/* Adds 'arbiter majority' if the cluster can split into equal halves. Pacemaker stops both halves. By
- * default, haven would run groups in both, and use fencing for the groups with data. */
+/* Adds `arbiter majority` if the cluster has four or more nodes and can split into equal halves. Pacemaker
+ * stops both halves in that case, and so does this arbiter. Without it, haven would run groups in both
+ * halves, and use fencing for the groups with data. */
 static void draft_majority(struct pcm *p)
 {
         const char *policy = pcm_property(p, "no-quorum-policy");

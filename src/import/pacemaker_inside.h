@@ -24,7 +24,8 @@ bool element_is(const struct directive *e, const char *name);
 /* Returns whether the element is a group, a clone or a bundle. */
 bool element_is_set(const struct directive *e);
 bool element_is_stonith(const struct directive *e);
-bool element_is_sensor(struct directive *e); /* see pacemaker_sensor.c */
+/* True for a resource that only measures something, such as ping; see pacemaker_sensor.c. */
+bool element_is_sensor(struct directive *e);
 bool element_is_sbd(const struct directive *e);
 bool element_is_remote(const struct directive *e);
 bool element_is_drbd(const struct directive *e);
@@ -65,7 +66,8 @@ struct pcm_member {
         struct pcm_member *next;
 };
 
-/* A colocation of any score between two units. */
+/* A colocation constraint between two units, with any score. Pacemaker places `dependent` relative to
+ * `primary`. "Primary" has nothing to do with replication here. */
 struct pcm_colocation {
         struct pcm_unit *dependent, *primary;
         double score;
@@ -92,27 +94,29 @@ struct pcm_unit {
         int position;            /* index among the units in file order */
         int size;                /* number of primitives that are not stopped */
         bool stopped, unmanaged; /* all members are stopped; some member is unmanaged */
-        /* `blocked` means that the unit depends on a unit that does not start. `stranded` means that this
-         * dependency is a colocation. */
+        /* `blocked` means that the unit cannot start, because it depends on a unit that does not start.
+         * `stranded` is set in addition if that dependency is a colocation rather than an order. */
         bool blocked, stranded;
         int copies; /* maximum number of instances of a clone */
         double stickiness, priority;
         long long load;
         double score[NODES_MAX];
-        unsigned barred; /* bit N: banned from node N by something other than a condition */
+        /* Bit N is set if the unit is banned from node N for a reason that `require` cannot express. */
+        unsigned barred;
         struct pcm_condition *condition;
         struct pcm_colocation *primaries, *dependents;
         int node[NODES_MAX], node_count; /* the group's list of nodes */
         bool sticky;                     /* a dependent resource has stickiness */
         bool tied;                       /* some of its nodes have equal scores */
-        bool stays;                      /* stickiness prevents a return to the first node */
-        const char *deviation;           /* Pacemaker behavior that the node list cannot express, or NULL */
-        int precedence;                  /* the group's 'priority' in haven */
-        bool located;                    /* a location constraint might refer to the unit */
-        bool placed[NODES_MAX];          /* a location names the node, possibly with score 0 */
-        struct item *item;               /* the group; NULL if the unit becomes none, as for fence devices */
-        struct pcm_disk *disk;           /* the DRBD resource in the unit's group, or NULL */
-        struct pcm_unit *user;           /* for a DRBD clone: the unit that received its disk, or NULL */
+        /* True if stickiness keeps the unit from returning to its preferred node after a failure. */
+        bool stays;
+        const char *deviation;  /* Pacemaker behavior that the node list cannot express, or NULL */
+        int precedence;         /* the group's 'priority' in haven */
+        bool located;           /* a location constraint might refer to the unit */
+        bool placed[NODES_MAX]; /* a location names the node, possibly with score 0 */
+        struct item *item;      /* the group; NULL if the unit becomes none, as for fence devices */
+        struct pcm_disk *disk;  /* the DRBD resource in the unit's group, or NULL */
+        struct pcm_unit *user;  /* for a DRBD clone: the unit that received its disk, or NULL */
         struct pcm_link {
                 struct pcm_unit *to;
                 struct pcm_link *next;
@@ -136,7 +140,7 @@ struct pcm {
         struct directive *node_element[NODES_MAX]; /* NULL if the node is only in corosync.conf */
         unsigned standby;                          /* bit N: node N is in standby */
         struct names sensors;       /* the healthy value of each attribute that a sensor sets */
-        int check_count;            /* number of checks added to each node */
+        int check_count;            /* Number of checks that the sensors have added to each node. */
         const char *heartbeat_file; /* path of ha.cf, or NULL */
         const char *ping_hosts;     /* the ping targets in ha.cf */
         struct names attributes;    /* the node attributes that are in the draft */
@@ -171,7 +175,8 @@ int pcm_find_node(const struct pcm *p, const char *uname);
 /* Returns whether the unit has a resource that belongs in a group, and not only fence devices, sensors and
  * remote nodes. */
 bool pcm_is_group(const struct pcm_unit *u);
-/* Records why an element was not translated. The audit decides whether that is a loss, and reports it. */
+/* Records why the element `e` was not translated. Nothing is reported yet: the audit decides later whether
+ * the omission matters, and then uses this text. */
 void pcm_explain(struct pcm *p, const struct directive *e, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
 /* Returns the reason that pcm_explain() recorded for the element, or NULL. */

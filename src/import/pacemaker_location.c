@@ -119,8 +119,9 @@ static bool inherit_bans(const struct pcm *p, struct pcm_unit *u)
         return added;
 }
 
-/* Bans the unit from the nodes that no location names. In an opt-in cluster, a resource without location
- * constraints of its own runs nowhere, even if it is colocated. */
+/* Applies the rules of an opt-in cluster (symmetric-cluster = false), where a resource may run only on nodes
+ * that a location constraint names. Bans the unit from all other nodes. A unit without any location
+ * constraint runs nowhere, even if it is colocated with another, so it is marked as stopped. */
 static void opt_in(struct pcm *p, struct pcm_unit *u)
 {
         if (!u->located && pcm_is_group(u)) {
@@ -190,9 +191,10 @@ static bool is_sorted_by(const struct pcm_unit *u, const struct pcm_condition *c
         return true;
 }
 
-/* Adds the 'require' and 'prefer' conditions. The node list already reflects the rules, but the conditions
- * keep the placement correct when an attribute changes. Nodes that only 'require' excludes are therefore put
- * back into the list. */
+/* Adds the group's `require` and `prefer` conditions. The `nodes` list already reflects Pacemaker's rules for
+ * the current node attributes, but the conditions keep the placement correct when an attribute changes. For
+ * that to work, a node that was excluded only by such a rule is put back into `nodes`, where `require` now
+ * excludes it. */
 void pcm_draft_conditions(struct pcm *p, const struct pcm_unit *u)
 {
         for (const struct pcm_condition *c = u->condition; c; c = c->next) {

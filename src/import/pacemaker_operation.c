@@ -76,8 +76,9 @@ static void draft_timeout(struct pcm *p, struct item *r, struct directive *e, st
         item_set(p->im, r, word, "%s", timeout);
 }
 
-/* Imports the monitor operations. haven has only one, so one of them is chosen. An operation without an
- * interval is only a probe. */
+/* Imports the monitor operations. Pacemaker allows several for one resource, but haven has only one. A
+ * recurring monitor is preferred, because one without an interval runs only once, as a probe. The highest
+ * check level of all monitors is used. */
 static void draft_monitor(struct pcm *p, struct item *r, struct directive *e)
 {
         struct directive *monitor = NULL;

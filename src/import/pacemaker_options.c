@@ -92,8 +92,8 @@ void pcm_read_options(const struct pcm *p, struct pcm_unit *u)
         u->everywhere = element_is(u->e, "clone") && !u->promoted && !(copies && atoi(copies) == 1);
 }
 
-/* Sets the group's failback and restart settings. The lowest migration-threshold applies, because any member
- * moves the whole group. */
+/* Sets the group's `failback`, `restart` and `forgive` settings. The lowest migration-threshold of all
+ * members is used, because the failure of any member moves the whole group. */
 void pcm_draft_options(struct pcm *p, struct pcm_unit *u)
 {
         const char *forgive = NULL;
@@ -125,7 +125,8 @@ static bool is_listed(const char *name, const char *list)
         return false;
 }
 
-/* The functions below return what the report says about an option, or NULL if it is translated or makes no difference. */
+/* Each of the *_advice() functions below returns the text for the report about one option. The result is NULL
+ * if the option needs no remark, because it is translated or has no effect. */
 
 static const char *property_advice(const struct pcm *p, const char *name, const char *value)
 {
@@ -221,8 +222,8 @@ static const char *meta_advice(const struct pcm *p, const struct directive *reso
         return "haven has no equivalent; if you rely on this option, look for an alternative in haven-groups(5)";
 }
 
-/* Pacemaker and its agents also keep their own state in node attributes, and those attributes are not
- * reported. */
+/* Returns the text for the report about a node attribute, or NULL. Attributes that were imported get no
+ * remark, and neither do the promotion scores ("master-...") that agents store for themselves. */
 static const char *node_advice(const struct pcm *p, const char *name, const char *value)
 {
         if (strcmp(name, "maintenance") == 0)

@@ -129,7 +129,8 @@ int pcm_pattern_matches(const char *pattern, const char *text)
 {
         regex_t regex;
 
-        /* Nested repetition counts and back-references can take regcomp() and regexec() arbitrarily long. */
+        /* Reject repetition counts and back-references, with which regcomp() and regexec() can run
+         * arbitrarily long. */
         if (!*pattern || strlen(pattern) > PATTERN_MAX || strchr(pattern, '{') || strstr(pattern, "\\1") ||
             regcomp(&regex, pattern, REG_EXTENDED | REG_NOSUB) != 0)
                 return -1;
@@ -175,7 +176,8 @@ const char *pcm_rule_condition(const struct pcm *p, const struct directive *rule
                 return NULL;
         for (int n = 0; n < p->node_count; n++) {
                 const char *value = stored_attribute(p, n, name);
-                /* Pacemaker ignores case, and haven does not. */
+                /* Give up if a value matches only when case is ignored, as Pacemaker does. haven compares
+                 * exactly. */
                 if (value &&
                     (!is_plain(value) || (strcasecmp(value, wanted) == 0 && strcmp(value, wanted) != 0)))
                         return NULL;

@@ -1,11 +1,12 @@
 /* Predicts where Pacemaker runs each resource: in the healthy cluster, after the failure of each node, and
- * when that node returns.
+ * when that node returns. bench/cibs compares the predictions with crm_simulate.
  *
- * haven has no scores. A group runs on the first available node of a list, so the list must record the
- * outcome of Pacemaker's calculation. Pacemaker places a resource after the resources that it is colocated
- * with. It adds the scores of the dependent resources, and chooses the node with the highest total. Among
- * equal nodes, it prefers the current one, then the one with the fewest resources, and then the first by
- * name. bench/cibs compares the result with crm_simulate. */
+ * haven has no scores. A group runs on the first available node of its list, so this file simulates
+ * Pacemaker's calculation and turns the outcomes into such a list.
+ *
+ * Pacemaker places a resource after the resources that it is colocated with. For each node, it adds the
+ * scores of the resources that depend on this one, and chooses the node with the highest total. Among equal
+ * nodes, it prefers the current one, then the one with the fewest resources, and then the first by name. */
 #include "import/pacemaker_inside.h"
 
 #include <math.h>
@@ -16,6 +17,7 @@
 #define PROMOTION_SCORE 100 /* promotion score that the agent is assumed to set on every node */
 #define NEVER           (-(double)PCM_INFINITY)
 
+/* The placement of one unit in one simulated situation. */
 struct seat {
         unsigned runs;       /* bit N: the unit has an instance on node N */
         int active;          /* node of the only or the promoted instance; -1 if none */
@@ -25,6 +27,7 @@ struct seat {
         bool begun, idle;
 };
 
+/* One simulated placement of all units, for a given set of available nodes. */
 struct round {
         struct pcm *p;
         unsigned absent; /* bit N: node N is offline or in standby */
@@ -61,7 +64,9 @@ static bool any_usable(const struct round *r, const double *weight)
         return false;
 }
 
-/* Adds the scores of the resources that depend on `u`, except those that would leave no usable node. */
+/* Adds to `weight`, for each node, the scores of the units that are colocated with `u`, directly or
+ * indirectly. `root` is the unit that is being placed. A unit is skipped if its scores would leave no usable
+ * node. */
 static void merge_dependents(struct round *r, struct pcm_unit *root, struct pcm_unit *u, double sign,
                              double *weight)
 {
@@ -114,7 +119,8 @@ static bool is_better(const struct round *r, const double *weight, int stay, int
         return strcmp(r->p->uname[a], r->p->uname[b]) < 0;
 }
 
-/* Starts one more instance. Returns its node, or -1. */
+/* Places one more instance of the unit on the best node in the bit mask `among`. Returns that node, or -1 if
+ * none is usable. */
 static int place_instance(struct round *r, const struct pcm_unit *u, unsigned among)
 {
         struct seat *s = &r->seat[u->position];
@@ -190,7 +196,8 @@ static const struct seat *play(struct pcm *p, struct pcm_unit *const *unit, int 
                           {0}, {0}};
 
         memcpy(r.room, p->capacity, sizeof(r.room));
-        /* Running resources keep their share of the capacity. */
+        /* Place the running resources that have stickiness first, so that they keep their share of the
+         * capacity. */
         for (int i = 0; i < count && p->measure; i++)
                 if (unit[i]->stickiness > 0 && current(&r, unit[i]) >= 0 &&
                     !(absent & 1U << current(&r, unit[i])))
@@ -245,7 +252,9 @@ static void list_nodes(const struct pcm *p, struct pcm_unit *u, const struct sea
         append_by_weight(p, u, s->weight, usable | spare);
 }
 
-/* Records the first outcome that a list of nodes cannot express. */
+/* Sets `u->deviation` to describe the first predicted behavior of Pacemaker that an ordered list of nodes
+ * cannot reproduce. `healthy` is the placement with all nodes online, and without[n] is the placement after
+ * node n has failed. */
 static void find_deviation(const struct pcm *p, struct pcm_unit *u, const struct seat *healthy,
                            const struct seat *const *without, unsigned standby)
 {
@@ -262,7 +271,8 @@ static void find_deviation(const struct pcm *p, struct pcm_unit *u, const struct
         }
         for (int n = 0; n < p->node_count && !u->deviation && !u->everywhere; n++) {
                 int to = without[n][u->position].active;
-                bool yields = false; /* 'apart' and 'capacity' displace a group in haven too. */
+                /* Set if another group displaces this one, which haven reproduces through its constraints. */
+                bool yields = false;
                 for (const struct pcm_colocation *c = u->primaries; c; c = c->next_primary)
                         yields |= c->score < 0 ? isinf(c->score)
                                                : isinf(c->score) &&
@@ -319,8 +329,9 @@ static void predict(struct pcm *p, struct pcm_unit *const *unit, int count, unsi
         }
 }
 
-/* Adjusts the node lists for nodes in standby. Such a node keeps the position that it has with all nodes
- * online. The other nodes take the order that they have without it. */
+/* Adjusts the node lists for the nodes that are in standby. A node in standby keeps the position that it has
+ * in the list computed with all nodes online. The remaining positions are filled with the other nodes, in the
+ * order that results when the standby nodes are absent. */
 static void predict_standby(struct pcm *p, struct pcm_unit *const *unit, int count)
 {
         int(*online)[NODES_MAX] = arena_new(&p->im->arena, (size_t)count * sizeof(*online)),

@@ -59,8 +59,9 @@ static bool is_idle(const struct pcm_unit *u)
 }
 
 /* Marks the units that cannot start because they are ordered after, or colocated with, a unit that does not
- * start. haven enforces this for 'after', but ignores a stopped group in 'with'. A unit that is blocked only
- * by a colocation therefore needs an 'initial-state' of its own. */
+ * start. In haven, `after` makes a group wait for a stopped group, but `with` does not. A unit that is
+ * blocked only by a colocation is therefore also marked as `stranded`, and later gets `initial-state =
+ * stopped`. */
 void pcm_block_dependents(struct pcm *p)
 {
         bool changed = true;

@@ -355,8 +355,8 @@ static int obey(struct standin *s, enum order order)
         return EXIT_NOT_DONE;
 }
 
-/* Handles a command when havend, and not a haven-ldirectord daemon, uses the file. Reports that fact to the
- * operator, and changes nothing. */
+/* Handles a command for a file that one of havend's directors uses. Never starts, stops or reloads anything.
+ * Prints the status, or tells the operator which haven command to use instead. Returns the exit status. */
 static int obey_cluster(const struct standin *s, enum order order, enum cluster_answer answer,
                         const char *who)
 {

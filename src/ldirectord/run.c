@@ -30,11 +30,12 @@ struct run {
         struct director *director;
         enum standin_state state;
         int ready;         /* pipe to the process that waits for startup, or -1 */
-        uint32_t said;     /* digest of the file's last handled contents */
+        uint32_t said;     /* Digest of the file contents for which a change was last handled. */
         uint32_t half;     /* digest of changed contents that might still be incomplete */
         uint64_t every_ms; /* interval at which the file is checked */
         int status;
-        uv_work_t question; /* asks havend about the file; a worker thread, because this can block */
+        /* Asks havend whether it uses the file. Runs in a worker thread, because the request can block. */
+        uv_work_t question;
         bool asks;
         enum cluster_answer answer;
         char who[128];
@@ -108,8 +109,8 @@ static void on_event(void *user, enum director_event event, const char *text)
         }
 }
 
-/* Returns the file's definition of a planned service, or NULL. The index is checked because the file is newer
- * than the plan if a reload ran out of memory. */
+/* Returns the parsed file's definition of a service in the director's plan, or NULL. The index needs a range
+ * check: if a reload ran out of memory, the file has been replaced but the plan has not. */
 static const struct ldirectord_service *service_of(const struct run *r, const struct plan_service *planned)
 {
         return planned && planned->place < r->s->file.service_count ? &r->s->file.service[planned->place]
@@ -256,7 +257,9 @@ static void tell_missing(const struct run *r)
 {
         const struct plan *p = director_plan(r->director);
 
-        if (director_is_behind(r->director)) /* The server might be about to be removed. */
+        /* Wait for pending changes. A failed server might be about to be removed, which sends its own
+         * mail. */
+        if (director_is_behind(r->director))
                 return;
         for (size_t i = 0; i < p->service_count; i++) {
                 const struct ldirectord_service *v = service_of(r, &p->service[i]);
@@ -267,7 +270,8 @@ static void tell_missing(const struct run *r)
         }
 }
 
-/* --- handing over to a havend that starts later, as at boot, and whose director uses the same file --- */
+/* Handing over to havend. If havend starts after this daemon, as can happen at boot, and one of its directors
+ * uses the same file, this daemon exits. */
 
 static void ask_cluster(uv_work_t *question)
 {

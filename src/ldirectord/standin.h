@@ -67,8 +67,9 @@ const char *say_virtual(const struct virtual_key *k, char text[static VIRTUAL_TE
 
 enum standin_state { STANDIN_STARTING, STANDIN_RUNNING, STANDIN_STOPPING, STANDIN_RELOADING };
 
-/* Mails a change of a server of that service to the configured recipients. With emailalertfreq, reminders about a
- * server that is down follow until it returns or is removed from the file. */
+/* Sends a mail to the recipients of service `v` about the change `c` of one of its servers. A mere change of
+ * weight causes no mail. A server that goes down is also recorded for the reminders of mail_again(), until it
+ * recovers or is removed from the file. */
 void mail_change(uv_loop_t *loop, const struct ldirectord_file *f, const struct ldirectord_service *v,
                  enum standin_state state, const struct change *c, bool fallback, const char *subject);
 /* Sends one mail about a server that has been down from the start, and therefore was never removed from the
@@ -102,9 +103,10 @@ void watched_look(const struct ldirectord_service *v, const struct plan_server *
 
 enum cluster_answer {
         CLUSTER_NONE,
-        /* On standby without a table, because the group is stopped or never runs on this node. */
+        /* A director uses the file but has no table, because its group is stopped or never runs on this
+         * node. */
         CLUSTER_RESTS,
-        CLUSTER_STANDBY, /* on standby with a table */
+        CLUSTER_STANDBY, /* A standby director uses the file, and has a preloaded table. */
         CLUSTER_ACTIVE,
         CLUSTER_SILENT /* havend is running, but gave no answer */
 };

@@ -25,7 +25,9 @@
 #define LOOK_AGAIN_US  500000 /* Retry interval while havend is not running. */
 #define POLL_US        100000 /* Polling interval if no inotify instance or watch is available. */
 #define GRACE_MS       10000
-#define TRIES          100 /* Attempts at a consistent read. The file changes only a few times a minute. */
+/* Maximum number of attempts to read a consistent snapshot. Retries are rare, because the file changes only a
+ * few times a minute. */
+#define TRIES 100
 
 struct haven {
         char path[PATH_MAX];
@@ -43,13 +45,15 @@ struct haven {
 
 /* A consistent snapshot of the status file. */
 struct copy {
-        bool here; /* havend is running, or stopped so recently that the file is still valid. */
+        /* The snapshot is valid: havend is running, or has stopped so recently that the times in the file
+         * have not expired. */
+        bool here;
         int64_t now_us, until_us, awake_until_us;
         uint32_t count;
         struct page_group group[PAGE_GROUPS_MAX];
 };
 
-/* Existing programs depend on this layout. */
+/* These structures are part of the library's ABI, so their layout must not change. */
 _Static_assert(sizeof(struct haven_role) == 88 && offsetof(struct haven_role, node) == 24, "the ABI");
 _Static_assert(sizeof(struct haven_event) == 120 && offsetof(struct haven_event, role) == 32, "the ABI");
 
@@ -130,7 +134,8 @@ static uint32_t copy_groups(const struct page *p, uint32_t serial, struct page_g
         return count;
 }
 
-/* Takes a snapshot. Retries if haven-core switched lists during the copy. */
+/* Copies the status file into `c`. The file has two lists of groups, and haven-core changes `serial` when it
+ * makes the other list current. The copy is repeated if that happens while it is being made. */
 static void page_read(struct haven *h, struct copy *c)
 {
         struct page *p = (struct page *)h->page;
@@ -160,7 +165,7 @@ static int64_t until(const struct copy *c, const struct page_group *g)
         return g->everywhere ? c->awake_until_us : c->until_us;
 }
 
-/* Marks the groups whose time has expired as HAVEN_AWAY. */
+/* Sets the state of a group to HAVEN_AWAY in the snapshot if the time returned by until() has passed. */
 static void settle(struct copy *c)
 {
         for (uint32_t i = 0; i < c->count; i++)
@@ -211,8 +216,9 @@ static void wake_at(struct haven *h, int64_t us)
         h->wake_us = us;
 }
 
-/* Sets the timer for the next expiry or retry. haven-core signals every change except its own failure, which
- * shows only as an expired time. */
+/* Sets the timer to the next time at which a group's state expires, or at which a retry or poll is due.
+ * inotify reports every change that haven-core makes. The timer is needed because a failure of haven-core
+ * causes no notification: it shows only in that the times in the file expire. */
 static void wait_more(struct haven *h, const struct copy *c)
 {
         int64_t due = !c->here ? c->now_us + LOOK_AGAIN_US : h->watch == -1 ? c->now_us + POLL_US : 0;
@@ -280,7 +286,8 @@ int haven_next(struct haven *h, struct haven_event *e)
         struct copy c;
 
         *e = (struct haven_event){0};
-        /* Do this before reading the file, so that any later change causes another wakeup. */
+        /* Clear the pending notifications before reading the file, so that any change after the read causes
+         * another wakeup. */
         forget_wakes(h);
         page_find(h);
         page_read(h, &c);
@@ -321,7 +328,8 @@ int haven_lock(struct haven *h, const char *name, uint32_t grace_ms, struct have
                 l->next = h->locks;
                 h->locks = l;
         }
-        /* Do this before reading the file, because havend records a grant there before it sends the token. */
+        /* Read havend's messages before the status file. havend records a grant in the file before it sends
+         * the token, so any token received here is already in the file. */
         serve(h, l);
         page_find(h);
         page_read(h, &c);
@@ -331,14 +339,16 @@ int haven_lock(struct haven *h, const char *name, uint32_t grace_ms, struct have
         if (ours)
                 role_fill(&c, g, ret_role);
         else if (l->token)
-                /* The loss is permanent even if it was brief, because another program may have held the
-                 * lock. */
+                /* The lock was granted, but the file does not show it as ours. Treat it as lost permanently,
+                 * even if the file shows it again later, because another program may have held the lock in
+                 * between. */
                 l->over = true;
         else if (!l->refused)
                 ret_role->state = HAVEN_STARTING;
         if (l->over)
                 serve(h, l);
-        /* The node is "" if the lock is being granted to this handle. */
+        /* While the request is waiting, report the node of the current holder. That is "" if the lock is
+         * being granted to this handle. */
         if (ret_role->state == HAVEN_STARTING)
                 memcpy(ret_role->node, l->token ? "" : l->node, l->token ? 1 : sizeof(ret_role->node));
         if (l->fd == -1 && !l->over && !l->refused && (h->wake_us == 0 || l->retry_us < h->wake_us))

@@ -1,5 +1,5 @@
-/* The client side of the lock protocol in libhaven. It reconnects after a restart of haven-core, and presents
- * its token to keep the lock. */
+/* The client side of the lock protocol in libhaven. After a restart of haven-core, the client reconnects and
+ * sends the token of its grant again, so that it keeps the lock. */
 #include "lib/lock.h"
 
 #include <errno.h>
@@ -12,8 +12,10 @@
 #include <unistd.h>
 
 #define SOCKET_NAME "locks.sock"
-#define RETRY_US    100000 /* A restarted haven-core is ready after a few tens of milliseconds. */
-#define NAME_SIGNS  "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-"
+/* Interval between connection attempts. It is short, because a restarted haven-core is ready within tens of
+ * milliseconds. */
+#define RETRY_US   100000
+#define NAME_SIGNS "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789._-"
 
 struct lock *lock_new(const char *name, uint32_t grace_ms)
 {

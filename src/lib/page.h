@@ -1,6 +1,7 @@
-/* The layout of the status file "roles" in the run directory, which shows what this node runs. haven-core
- * writes the file, and libhaven maps it. Readers therefore put no load on haven-core, get an answer while
- * haven-core restarts, and see an expired lease if havend has died.
+/* The layout of the status file "roles" in the run directory, which shows which groups run on this node.
+ * haven-core writes the file, and libhaven maps it into memory. Readers therefore put no load on haven-core,
+ * and get an answer even while haven-core restarts. If havend dies, readers notice because the expiry time in
+ * the file passes.
  *
  * Programs built with other releases read the file. Fields may only be added: at the end of struct page_group
  * or struct page_list, whose sizes are stored in the file, or in `room`. A change that an earlier library
@@ -23,7 +24,9 @@ struct page_group {
         char node[HAVEN_NAME_SIZE];
         uint32_t state; /* An enum haven_state. */
         uint32_t everywhere;
-        uint64_t token; /* The epoch: the term in the high bits, and the number in the low bits. */
+        /* The fencing token, which is the group's epoch: the election term in the high 32 bits, and a counter
+         * in the low 32 bits. */
+        uint64_t token;
 };
 
 struct page_list {
@@ -34,17 +37,18 @@ struct page_list {
 
 struct page {
         uint64_t magic;
-        uint32_t group_size;     /* Size of a struct page_group as written. */
-        uint32_t list_size;      /* Size of a struct page_list as written. */
+        uint32_t group_size;     /* sizeof(struct page_group) in the release that wrote the file. */
+        uint32_t list_size;      /* sizeof(struct page_list) in the release that wrote the file. */
         _Atomic uint32_t serial; /* list[serial % 2] is current; the other list is stale or being written. */
         char boot[40];           /* The kernel's boot ID. Times from another boot are meaningless. */
         char reserved[4];
-        /* The node releases its groups by this time, unless the time is extended first. */
+        /* The expiry of the node's lease (CLOCK_BOOTTIME). The node releases its groups by this time, unless
+         * the lease is extended first. */
         _Atomic int64_t until_us;
-        /* haven-core intends to wake up by this time. The state of `everywhere` groups, which need no lease,
-         * is valid until then. */
+        /* The time by which haven-core will run again if it is working. `everywhere` groups need no lease, so
+         * their state is valid until this time instead of `until_us`. */
         _Atomic int64_t awake_until_us;
-        /* All cgroups below this one are killed when the lease expires; "" if there is none. */
+        /* The cgroup whose descendants havend kills when the lease expires; "" if there is none. */
         char cgroup_root[PAGE_PATH];
         uint8_t room[256];
         struct page_list list[2];

@@ -15,8 +15,9 @@
 
 #define TRY_EACH_US 20000
 
-/* The PID is read from the lock file. The lock itself is not tested, not even briefly, because a havend that
- * started at that moment would fail to get the lock and exit. */
+/* This checks whether the PID in the lock file belongs to a process named havend. It deliberately does not
+ * try to take the lock, not even briefly, because a havend that started at that moment would fail to get the
+ * lock and exit. */
 bool havend_lives(const char *socket_path)
 {
         char path[PATH_SIZE], directory[PATH_SIZE], name[16] = "";

@@ -14,5 +14,5 @@ bool havend_lives(const char *socket_path);
  * haven-core is being restarted, retries for up to `patience`. Returns 0 or a positive errno. */
 int havend_connect(int fd, const char *socket_path, span patience);
 
-/* Whether havend has exited there and left the groups running. */
+/* Returns whether the havend that listened on `socket_path` has exited and left the groups running. */
 bool havend_is_detached(const char *socket_path);

@@ -57,9 +57,10 @@ void inheritance_renew(const struct inheritance *in, instant lease_end)
 {
         bool was_detached = ledger_is_detached(in->ledger);
 
-        /* Write this first, because the supervisor reads it when it wakes. */
+        /* Store the lease before the timer is changed, because the supervisor reads the lease when the timer
+         * wakes it. */
         ledger_lease_set(in->ledger, lease_end);
-        if (was_detached) /* the supervisor may be about to disarm the timer */
+        if (was_detached) /* Wake the supervisor, which may be about to disarm the timer. */
                 eventfd_write(in->ledger->watch_fd, 1);
         if (in->lease_fd != -1)
                 timer_set(in->lease_fd, instant_add(lease_end, LEASE_OVERDUE));

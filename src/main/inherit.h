@@ -41,7 +41,8 @@
 #define SAY_READY "READY"
 /* haven-core holds no resources and is about to exit with status 0. The supervisor then exits too. */
 #define SAY_STOPPED "STOPPED"
-/* The core now exits with 0 and leaves the groups running (rule 39): so shall havend. */
+/* haven-core is about to exit with status 0 and leave the groups running (rule 39). The supervisor then does
+ * the same. */
 #define SAY_DETACHED "DETACHED"
 /* Sent repeatedly during a shutdown while a resource is still stopping within its own timeout. The supervisor
  * then keeps waiting. */
@@ -62,7 +63,7 @@ enum havend_exit {
         /* An error in the configuration or the command line. A restart does not help until an operator fixes
          * it. */
         HAVEND_EXIT_CONFIG = 2,
-        HAVEND_EXIT_DETACHED = 3,  /* after `haven detach`: no restart is wanted */
+        HAVEND_EXIT_DETACHED = 3,  /* after `haven detach`; havend must not be restarted */
         HAVEND_EXIT_NO_CORE = 127, /* haven-core could not be executed */
 };
 

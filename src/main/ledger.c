@@ -21,7 +21,7 @@ _Static_assert(offsetof(struct ledger, group) == 572 && offsetof(struct ledger, 
                "the ledger only grows, at its end");
 _Static_assert(sizeof(struct ledger) <= LEDGER_BYTES, "the ledger has outgrown the memory of older releases");
 
-/* Returns NULL and sets errno on failure. */
+/* Maps the ledger's memfd. Returns NULL and sets errno on failure. */
 static struct ledger *map(int fd)
 {
         void *l = mmap(NULL, LEDGER_BYTES, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
@@ -113,10 +113,12 @@ static bool goes_before(const struct ledger *l, const struct ledger_group *a, co
                            (struct epoch){a->sealed_term, a->sealed_n});
 }
 
-/* Chooses an entry to reuse among those that are not held, or returns NULL. The group with the oldest sealed
- * epoch is the most likely to have been removed from the configuration. If it is still configured, haven-core
- * writes its sealed epoch again in the next turn. Locks are reused before any group, because new locks appear
- * all the time, and the newest sealed epoch of all locks applies to each of them (rule 36). */
+/* Chooses an entry to reuse when the table is full, or returns NULL if all entries are held.
+ *
+ * The entry of a lock is reused first. New lock names appear all the time, and nothing is lost, because the
+ * newest sealed epoch of all locks applies to each of them (rule 36). Among groups, the one with the oldest
+ * sealed epoch is chosen, because it is the most likely to have been removed from the configuration. If it is
+ * still configured, haven-core records its sealed epoch again at the next event. */
 static struct ledger_group *oldest_free(struct ledger *l)
 {
         struct ledger_group *oldest = NULL;

@@ -1,5 +1,5 @@
-/* The shared memory state (the "ledger"): what this node has promised to the cluster, and which groups and
- * addresses it holds.
+/* The shared memory state (the "ledger"). It records which groups and addresses this node holds, and its
+ * promise: what it has told the other nodes and must not contradict after a restart of haven-core.
  *
  * The supervisor creates the ledger in a memfd and shares it with haven-core. haven-core updates it before
  * sending a message (docs/rules.md, rule 5), and a restarted haven-core continues from it. If the lease
@@ -49,15 +49,17 @@ struct ledger_address {
 };
 
 struct ledger_group {
-        uint32_t group;                 /* text_id() of the name; 0: unused entry */
-        _Atomic uint32_t state;         /* enum ledger_hold */
-        uint32_t epoch_term, epoch_n;   /* the epoch in which the group is or was last held */
-        uint32_t sealed_term, sealed_n; /* the highest epoch that has ended (rule 12) */
-        uint32_t hold;                  /* enum hold_state (message.h), for the next haven-core */
+        uint32_t group;               /* text_id() of the name; 0: unused entry */
+        _Atomic uint32_t state;       /* enum ledger_hold */
+        uint32_t epoch_term, epoch_n; /* the epoch in which the group is or was last held */
+        /* The highest epoch that has ended on this node. The group must never start again in this or a lower
+         * epoch; such an epoch is called sealed (rule 12). */
+        uint32_t sealed_term, sealed_n;
+        uint32_t hold; /* enum hold_state (message.h), for the next haven-core */
 };
 
-/* The struct copies_promise (cluster.h) of a group with replicated data. It belongs to the epoch in which the
- * group is held. */
+/* For a group with replicated data, the stored form of struct copies_promise (cluster.h), which concerns the
+ * replicas that the primary waits for. It is valid for the epoch in which the group is held. */
 /* Here and below, _Alignas(8) gives 32-bit x86 the layout of the other architectures. */
 struct ledger_copies {
         _Alignas(8) uint64_t asked, wait;
@@ -71,11 +73,11 @@ struct ledger {
         uint32_t core; /* number of haven-core processes that the supervisor has started */
         /* End of the lease in CLOCK_BOOTTIME. haven-core extends it, and the supervisor enforces it. */
         _Atomic int64_t lease_end_us;
-        /* The promise (struct cluster_promise). haven-core writes it, and only the next haven-core reads
-         * it. */
+        /* This field and the next two are part of the promise (struct cluster_promise). haven-core writes
+         * them, and only the next haven-core reads them. */
         uint32_t term;
-        /* Initially the supervisor's start time, because the node may have acknowledged a leader until
-         * then. */
+        /* When this node last acknowledged a leader. It is initialized to the supervisor's start time,
+         * because an earlier havend may have sent an acknowledgment until then. */
         _Alignas(8) int64_t last_answer_us;
         bool leading;
         /* How often the supervisor has released everything by force. */
@@ -91,7 +93,8 @@ struct ledger {
         uint8_t group_data[GROUPS_MAX]; /* group[i] has exclusive data; written by haven-core */
         char watchdog_device[256];      /* The watchdog device and timeout that haven-core requests. */
         uint32_t watchdog_timeout_s;
-        /* Set by haven-core when nothing is left running from an earlier havend. */
+        /* Set by haven-core to ask the supervisor to arm the watchdog, once nothing is left running from an
+         * earlier havend. */
         _Atomic uint32_t watchdog_wanted;
         /* LEDGER_WATCHDOG_ARMED, LEDGER_WATCHDOG_LOOSE (watchdog.h), 0 if arming has not been tried, or a
          * negative errno. The supervisor writes this field and the next two. */
@@ -107,13 +110,17 @@ struct ledger {
         /* Added in version 4. */
         struct ledger_copies copies[GROUPS_MAX]; /* for group[i]; part of the promise */
         /* Added in version 5. */
-        bool abreast; /* part of the promise */
+        /* Part of the promise: this node knows that its replicated state is the newest in the cluster. */
+        bool abreast;
         /* Added in version 6. */
         char lock[GROUPS_MAX][DOCUMENT_NAME]; /* name of group[i] if it is a lock */
         /* Added in version 7. */
-        uint32_t looks_at_more; /* the supervisor knows `more`; earlier releases do not */
+        /* Nonzero if the supervisor also releases the addresses in `more`. The supervisor of an earlier
+         * release does not, and `more` must then stay unused. */
+        uint32_t looks_at_more;
         struct ledger_address more[LEDGER_MORE];
-        /* version 8; from here on, a lease_end_us of INSTANT_NEVER means that the node is detached (rule 39) */
+        /* Added in version 8. From this version on, a `lease_end_us` of INSTANT_NEVER means that the node is
+         * detached (rule 39). */
         bool can_detach;       /* the supervisor understands SAY_DETACHED */
         bool watchdog_disarms; /* the armed watchdog can be switched off */
 };
@@ -176,8 +183,9 @@ void ledger_group_seal(struct ledger_group *g, struct epoch epoch);
  * progress. */
 struct epoch ledger_group_sealed(struct ledger_group *g);
 
-/* Returns the number of address entries that the running supervisor knows. ledger_address() returns the entry
- * with a given index. */
+/* Returns the number of address entries that may be used. This depends on the release of the running
+ * supervisor, which must be able to release all of them. ledger_address() returns the entry with a given
+ * index. */
 static inline size_t ledger_addresses(const struct ledger *l)
 {
         return LEDGER_ADDRESSES_MAX + (l->looks_at_more ? LEDGER_MORE : 0);

@@ -32,7 +32,7 @@
  * describes the current version. */
 #define PATH_VERSIONS        "config"
 #define PATH_VERSION_CURRENT "current.json"
-/* in both: the record of a detached node, and a symbolic link to it */
+/* The record of a detached node in the state directory, and a symbolic link to it in the run directory. */
 #define PATH_DETACHED "detached"
 /* The file in a database's directory below path_data() that holds haven's record of the local copy. */
 #define PATH_MEMORY "memory"
@@ -41,8 +41,9 @@
 int path_join(const char *dir, const char *name, char path[static PATH_SIZE]);
 
 /* Builds the path of the directory for the persistent state of databases, which has a subdirectory
- * GROUP.RESOURCE for each. It is next to the state directory, because only root can enter that directory.
- * Returns 0 or -ENAMETOOLONG. */
+ * GROUP.RESOURCE for each. The path is that of the state directory with "-data" appended. It is not inside
+ * the state directory, which only root can enter, because the databases' own users need access. Returns 0 or
+ * -ENAMETOOLONG. */
 int path_data(const char *state_dir, char path[static PATH_SIZE]);
 
 /* Makes a relative path absolute, so that it stays valid after the daemon's chdir("/"). The file need not

@@ -233,8 +233,9 @@ int state_save(const char *dir, const struct state *state)
         return n < 0 ? n : file_rewrite(path, bytes, (size_t)n, sizeof(bytes), 0600);
 }
 
-/* Returns whether `dir` has a state that must be protected: that of a voter, or one that cannot be read. The
- * state of a node that is waiting to be readmitted contains no promises. */
+/* Returns whether `dir` has a state that `haven init` must not overwrite without --force. That is the state
+ * of a voting node, or a state that cannot be read. The state of a node that is waiting to get its vote back
+ * may be overwritten, because the cluster does not rely on it. */
 static bool state_exists(const char *dir)
 {
         char text[STATE_TEXT];

@@ -40,7 +40,8 @@ struct state {
         uint32_t term;
         uint8_t voted_for; /* node index, or NODE_NONE */
         struct version committed;
-        /* What a strong arbiter has reported as stored; zero in the state of an earlier release. */
+        /* The term and version that a strong arbiter has last reported as stored. They reveal if the arbiter
+         * later has an older state. Zero in a file from an earlier release. */
         struct arbiter_memory told;
         struct document document;
 };
@@ -51,7 +52,8 @@ struct state {
 int state_load(const char *dir, struct state *ret_state, char text[static STATE_TEXT]);
 
 /* Durably replaces `dir`/cluster. Uses no global state, so a worker thread may call it, but two calls for the
- * same `dir` must not overlap. Returns 0, or a negative errno if the old state remains in effect. */
+ * same `dir` must not overlap. Returns 0 or a negative errno. After an error, the file still has the old
+ * state, unless only the final sync of the directory failed; either state may then be on disk. */
 int state_save(const char *dir, const struct state *state);
 
 /* Implements `haven init`: creates `dir` with mode 0700 and the state of a new voter named `node`, with an

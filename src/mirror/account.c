@@ -1,5 +1,7 @@
-/* Tracks in the manifest which timelines this node's tree contains, across role changes and crashes (M7, M9,
- * M22, M28). The functions are declared in mirror.h. */
+/* Keeps the replication history of this node's tree in the manifest, across role changes and crashes (M7, M9,
+ * M22, M28). A timeline is the sequence of changes that one primary publishes from its start until it stops.
+ * The history says up to which version the tree has the changes of each timeline. The functions are declared
+ * in mirror.h. */
 #include "mirror/mirror.h"
 
 #include "base/file.h"
@@ -50,7 +52,8 @@ bool account_seed(struct mirror *m, const uint8_t *seed)
                  * empty manifest. */
                 manifest_reset(m->manifest);
                 manifest_set_bytes(m->manifest, "seed", seed, HASH_SEED);
-                /* The list of damaged files must survive that scan, as in a rebuild. */
+                /* Treat this as a rebuild of the manifest, so that the list of damaged files is kept while
+                 * the scan recreates the entries. */
                 if (damage_count() > 0)
                         manifest_set_number(m->manifest, "rebuilt", 1);
                 memcpy(own, seed, sizeof(own));
@@ -73,9 +76,10 @@ static bool lack(void *user, const struct content *c)
         return true;
 }
 
-/* Records two kinds of content as missing (M9). Content that was out of sight when the previous primary
- * stopped may exist nowhere. Content that the previous primary was missing is also missing on the node that
- * continues its timeline. The lists are then emptied, because their versions refer to that timeline. */
+/* Moves the contents of two lists to the list of contents that this node is missing (M9). CONTENT_LEFT has
+ * files that had vanished from their names, and had not been found again when the previous primary stopped;
+ * they may exist nowhere. CONTENT_WANTING has what the previous primary was itself missing. Both lists are
+ * emptied, because their version numbers refer to the previous primary's timeline. */
 static void lack_more(struct manifest *m)
 {
         manifest_content(m, CONTENT_LEFT, lack, m);
@@ -92,8 +96,8 @@ static bool lack_name(void *user, const char *dir, const struct row *r)
 
 /* Records the disk images of running virtual machines as missing (M9). This node does not have their
  * published content, because the virtual machine has written to them since, and a power failure may have lost
- * those writes. Of an image that a former primary stopped replicating, another node may have a newer
- * state. */
+ * those writes. Does the same for every file that a former primary stopped replicating (STAMP_LEFT), because
+ * another node may have a newer state of that file. */
 static void lack_left(struct mirror *m, const struct lines *mine)
 {
         struct look l = {.hash = m->hash, .manifest = m->manifest};
@@ -114,9 +118,10 @@ static bool has_booted_since(struct manifest *m)
         return !boot[0] || strcmp(boot, then) != 0;
 }
 
-/* Adds the timeline that this node ran as primary to `mine`, provided that its first scan is covered. The
- * timeline counts up to its last version if `whole` is set, and otherwise up to the last sync. Returns that
- * position. */
+/* Adds `line`, the timeline that this node ran as primary, to the history `mine`. The timeline ends at its
+ * last version if `whole` is set, and otherwise at the last version that was synced to disk. Returns that end
+ * position. `mine` stays unchanged if the timeline's first full scan had not finished by that position
+ * (M8). */
 static struct stamp count_run(struct manifest *m, uint64_t line, bool whole, struct lines *mine)
 {
         struct stamp end = {.line = line, .version = manifest_number(m, whole ? "version" : "synced")};
@@ -133,7 +138,7 @@ struct verification {
         char first[ITEM_PATH];
 };
 
-/* Returns true if the file has the published content, or was completely rewritten later. */
+/* Returns true if the file has the published content, or has been modified since and is at least as large. */
 static bool is_intact(struct look *l, int fd, const struct row *r)
 {
         struct stat st;
@@ -206,10 +211,11 @@ struct stamp account_reach(struct mirror *m)
         return lines_newest(&mine);
 }
 
-/* Returns the previous timeline if this node simply continues it after a process restart, or 0 (M9). In that
- * case no other node has been the primary in between, so all differences in the tree are this node's own
- * changes. The first scan of that timeline must have completed, because until then other nodes may have
- * caused differences. */
+/* Returns the timeline that this node last ran as primary if only haven-mirror has restarted since, and
+ * otherwise 0 (M9). After a mere restart, no other node has been the primary in between, so all differences
+ * between the tree and the manifest are this node's own changes. The result is also 0 if the first scan of
+ * that timeline did not complete, because some differences may then come from other nodes. `heard` is the
+ * newest timeline that another node has reported. */
 static uint64_t goes_on(struct mirror *m, uint64_t heard)
 {
         char epoch[sizeof(m->epoch)] = "";
@@ -241,7 +247,8 @@ int account_rebuild(struct mirror *m)
         if (error)
                 return error;
         uint64_t line = manifest_number(k, "line"), synced = manifest_number(k, "synced");
-        /* Without the entries, nothing after the last sync can be verified (M22). */
+        /* After a reboot, the changes since the last sync may be lost. The manifest rows that could verify
+         * them are gone, so the timeline counts only up to that sync (M22). */
         if (line && has_booted_since(k)) {
                 if (manifest_number(k, "shared") > synced)
                         manifest_set_number(k, "damaged", line);
@@ -277,9 +284,10 @@ void account_compared(struct mirror *m)
         (void)manifest_commit(m->manifest);
 }
 
-/* Adds the finished timeline to `mine` (M7). Its last changes count only once they are on disk; otherwise the
- * next power failure could undo changes to files that no later scan rereads. After a reboot, all entries that
- * are newer than the last sync are marked for rereading. */
+/* Adds `line`, the timeline that this node has finished as primary, to the history `mine` (M7). The tree is
+ * synced first; otherwise a later power failure could undo changes to files that no scan rereads. If the
+ * machine has rebooted or the sync fails, the timeline counts only up to its last successful sync, and all
+ * newer entries are marked to be read again. */
 static void settle_run(struct mirror *m, uint64_t line, struct lines *mine)
 {
         bool whole = !has_booted_since(m->manifest) && tree_sync(&m->tree) == 0;
@@ -318,7 +326,8 @@ int account_open(struct mirror *m, uint64_t heard, uint64_t *ret_line, struct li
         settle(m, *ret_before != 0, &mine);
         manifest_begin(m->manifest);
         if (!*ret_before) {
-                lack_more(m->manifest); /* This covers the lists received from the previous primary. */
+                /* Also move the lists that this node received as a replica of the previous primary. */
+                lack_more(m->manifest);
                 lack_left(m, &mine);
         }
         uint64_t seen = manifest_number(m->manifest, "seen");

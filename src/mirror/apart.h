@@ -10,5 +10,6 @@ int apart_open(const char *path);
 /* The extended attribute that passes an operator's command for a mirrored directory to haven-mirror. See
  * tree_take_order(). */
 #define APART_ORDER "trusted.haven.mirror.order"
-/* Sets APART_ORDER on the directory to `word`, which is "new" or "take". Returns 0 or a negative errno. */
+/* Passes a command to haven-mirror by setting APART_ORDER on the directory. `word` is "new" (the directory is
+ * on a new disk) or "take" (its files are authoritative). Returns 0 or a negative errno. */
 int apart_order(const char *path, const char *word);

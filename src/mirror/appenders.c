@@ -110,8 +110,8 @@ bool appenders_only(int watch, int file)
 
         w.unknown = fstat(file, &st) == -1;
         read_writers(watch, &w);
-        /* The examination misses a descriptor that is closed while it runs, so read the events again
-         * afterward. */
+        /* only_appends() cannot see a descriptor that a process closes in the meantime. Closing it causes an
+         * event, so read the events again after each round of checks. */
         while (!w.unknown && examined < w.count) {
                 for (; !w.unknown && examined < w.count; examined++)
                         w.unknown = !only_appends(w.pid[examined], st.st_ino);

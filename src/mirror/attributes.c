@@ -16,8 +16,9 @@
 #include <sys/xattr.h>
 #include <unistd.h>
 
-#define PROBLEM    "mirror-attributes-not-replicated"
-#define LISTED_MAX 1000 /* limits the backlog, because with SELinux every file has a label */
+#define PROBLEM "mirror-attributes-not-replicated"
+/* maximum number of files to list in the backlog; with SELinux, every file has a label */
+#define LISTED_MAX 1000
 
 static enum mirror_security security_mode;
 

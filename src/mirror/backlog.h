@@ -18,7 +18,8 @@ enum backlog_state {
         BACKLOG_STATES
 };
 
-/* A path has at most one entry per source, and a source changes only its own entries. */
+/* The part of haven-mirror that has listed a path. A path has at most one entry per source, and a source
+ * changes only its own entries. */
 enum backlog_source {
         BACKLOG_SCAN,       /* removed when a scan reads the path or finds it deleted */
         BACKLOG_COPY,       /* removed when the replica has applied the change, or the change is obsolete */

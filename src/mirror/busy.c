@@ -8,7 +8,7 @@
 #define SLOTS    4096
 #define NEAR     8            /* number of consecutive slots in which a file may be stored */
 #define PATIENCE 300000000LL  /* ns for which reading a file may be postponed */
-#define NEW_BYTE 100          /* additional ns for each byte of a new file */
+#define NEW_BYTE 100          /* additional postponement for a new file, in ns per byte of its size */
 #define NEW_MOST 10000000000U /* upper limit of that additional time, in ns */
 #define REST     1000000000LL /* minimum rest period, in ns */
 #define SHARE    10           /* rest period as a multiple of the time that the read took */
@@ -39,7 +39,8 @@ static uint32_t id_of(const char *dir, const char *name)
         return id ? id : 1;
 }
 
-/* Returns the index of the slot for `id`, or else of the least recently used slot among its candidates. */
+/* Returns the index of the slot that holds `id`. If there is none, returns the least recently used of the
+ * NEAR slots in which `id` may be stored. */
 static size_t place(const struct busy *b, uint32_t id)
 {
         size_t oldest = id % SLOTS;

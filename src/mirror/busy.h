@@ -1,5 +1,7 @@
-/* Tracks busy files, such as logs, which every scan finds freshly modified. After a scan has postponed such a
- * file for too long, the file is read up to its current size. Scans then skip the file for a rest period. */
+/* Tracks busy files: files such as logs, which are written so often that every scan finds them just modified.
+ * A scan normally postpones such a file. When the file has been postponed for too long, it is read anyway, up
+ * to its current size. Scans then skip the file for some time, its rest period, so that it is not read
+ * continuously. */
 #pragma once
 
 #include <stdbool.h>
@@ -20,5 +22,6 @@ void busy_took(struct busy *b, const char *dir, const char *name, int64_t now_ns
 bool busy_rests(const struct busy *b, const char *dir, const char *name, int64_t now_ns);
 /* Ends all rest periods, for example because the writers may have stopped. */
 void busy_wake(struct busy *b);
-/* Forgets a file that was read without a concurrent change. */
+/* Removes a file from the table. Called when the file did not change while it was read, and so is not
+ * busy. */
 void busy_calm(struct busy *b, const char *dir, const char *name);

@@ -58,8 +58,8 @@ struct search {
         const struct snapshot_file *found;
 };
 
-/* Finds a file that has no snapshot and whose transfer failed recently. Such a file is published but cannot
- * be sent. */
+/* Sets `found` to the first file that is published but cannot be sent: making its snapshot has failed, and a
+ * replica has recently failed to fetch the file itself. */
 static void find_unsendable(void *user, struct snapshot_file *f)
 {
         struct search *s = user;
@@ -68,8 +68,8 @@ static void find_unsendable(void *user, struct snapshot_file *f)
                 s->found = f;
 }
 
-/* The delay drops each time the file is replicated. To avoid flapping, the problem therefore stays raised for
- * one more such cycle. */
+/* A busy file's lag drops each time the file is replicated, and then grows again. The problem therefore stays
+ * raised for about one more such cycle, so that it does not flap. */
 void busy_problem_update(struct look *l, int64_t loss_ms, int64_t *until_ms)
 {
         const struct pending_file *oldest = pending_oldest(&l->pending);

@@ -214,7 +214,8 @@ static enum checker_result compare(struct checker *c, int fd, const struct row *
                 return CHECKER_SKIPPED;
         d->mtime = item_time(&st.st_mtim);
         d->kind = error ? DAMAGE_UNREADABLE : damage_classify(fd);
-        if (d->kind == DAMAGE_CORRUPT && d->mtime != r->is.mtime) /* The row describes a different file. */
+        /* Damage does not change the mtime, so the manifest row may describe a different file. */
+        if (d->kind == DAMAGE_CORRUPT && d->mtime != r->is.mtime)
                 d->kind = DAMAGE_AMBIGUOUS;
         return CHECKER_MISMATCH;
 }
@@ -226,7 +227,8 @@ static void record(const struct checker *c, struct damage *d)
 
         if (damage_get(d->inode, &known) && memcmp(known.found, d->found, MIRROR_HASH) == 0 &&
             memcmp(known.recorded, d->recorded, MIRROR_HASH) == 0) {
-                /* Keep the classification: a write does not become damage when the writer closes the file. */
+                /* This mismatch is already listed, so keep its classification. Otherwise a change by a writer
+                 * would be reclassified as damage once the writer has closed the file. */
                 d->kind = known.kind;
                 d->automatic |= known.automatic;
                 text_copy(d->failure, sizeof(d->failure), known.failure);

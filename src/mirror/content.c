@@ -17,13 +17,18 @@
 #include <time.h>
 #include <unistd.h>
 
-/* assumed maximum duration of one write(), in ns; needed because a log stays open forever */
+/* The longest time in ns that one write() is assumed to take. A log may stay open for writing forever, so a
+ * file whose last change is older than this counts as completely written. */
 #define LONGEST 60000000000LL
-#define LARGE   10000000LL /* a read that takes more ns than this is not repeated after every write */
-#define WORTH   (1 << 20)  /* minimum size of a new file that is not read until its writer has finished */
-#define FETCHED (1 << 17)  /* bytes of readahead to request; the kernel continues from there */
-#define HOLE    (1 << 30)  /* maximum bytes of a hole to hash between checks of the stop flag */
-#define TRIES   100 /* pairs of test writes; too many for clock ticks to separate every pair by chance */
+/* If reading a file that is open for writing takes more ns than this, scans skip the file for a while
+ * (busy.h). */
+#define LARGE   10000000LL
+#define WORTH   (1 << 20) /* minimum size of a new file that is not read until its writer has finished */
+#define FETCHED (1 << 17) /* bytes of readahead to request; the kernel continues from there */
+#define HOLE    (1 << 30) /* maximum bytes of a hole to hash between checks of the stop flag */
+/* Number of pairs of test writes in content_learn(). A clock tick may fall between the two writes of one pair
+ * by chance, but not between those of every pair. */
+#define TRIES 100
 
 static int64_t now_ns(clockid_t clock)
 {
@@ -35,7 +40,8 @@ static int64_t now_ns(clockid_t clock)
 
 /* --- Timestamp granularity of the file system --- */
 
-/* two changes within one clock tick get different timestamps if a stat() came between them */
+/* True if the file system has fine-grained timestamps: two changes within one clock tick get different
+ * timestamps, provided that a stat() came between them. */
 static bool tells_apart;
 
 /* Linux 6.13 and later provide fine-grained timestamps on most file systems. */
@@ -156,8 +162,8 @@ static enum content_read read_busy(struct look *l, int fd, const char *dir, cons
                      hash_file(l, fd, i->size, again, &m) == 0 && n == m &&
                      memcmp(i->hash, again, MIRROR_HASH) == 0;
         int64_t now = now_ns(CLOCK_MONOTONIC);
-        /* Rest even after a failure; otherwise a large file that is rewritten in place would be read
-         * continuously. */
+        /* Make scans skip the file for a while even if the hashes differ. Otherwise a large file that is
+         * rewritten in place would be read continuously. */
         busy_took(l->busy, dir, name, now, now - began);
         if (!alike) {
                 text_format(
@@ -173,9 +179,10 @@ static enum content_read read_busy(struct look *l, int fd, const char *dir, cons
 
 enum who_writes { WRITER_NONE, WRITER_THERE, WRITER_UNKNOWN };
 
-/* Checks whether a process has the file open or mapped for writing, in which case the kernel refuses a read
- * lease. This matters because write() sets the timestamp when it begins and can run for a long time. Content
- * that is read during the write is torn, and no later timestamp reveals that. */
+/* Checks whether a process has the file open or mapped for writing. The function tries to take a read lease
+ * (F_SETLEASE), which the kernel refuses in that case. Timestamps alone are not enough, because write() sets
+ * the timestamp when it begins and can then run for a long time. A read during that time sees partly written
+ * content, and no later timestamp reveals that. */
 static enum who_writes find_writer(int fd)
 {
         if (fcntl(fd, F_SETLEASE, F_RDLCK) == -1)
@@ -289,9 +296,11 @@ static bool note_any(void *user, const struct content *c)
         return false;
 }
 
-/* Returns the size of a large new file whose completion is worth waiting for. Returns 0 if the file is small,
- * or has only grown moderately, like a log. Also returns 0 while the replicas wait for the first scan (M8),
- * or while content is out of sight and may have been moved to this name (M6). */
+/* Returns the file's size if it is a large new file, which should be published only once its writer has
+ * finished. Returns 0 if there is no reason to wait: the file is small, or has at most doubled in size since
+ * it was published, like a log. Also returns 0 if waiting would hold up other work: the replicas are waiting
+ * for this scan (M8), or some content has vanished from its old name and may have been moved to this one
+ * (M6). */
 static uint64_t size_of_new(struct look *l, int fd, const char *dir, const char *name)
 {
         bool awaited = l->awaited;
@@ -357,8 +366,8 @@ enum content_read content_of(struct look *l, int fd, const char *dir, const char
                 file = openat(fd, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC);
         if (file == -1)
                 return errno == ENOENT || errno == ELOOP ? CONTENT_GONE : failed(l, dir, name);
-        /* Only the primary skips a running disk image. On a replica, local writes to the file are
-         * corrected. */
+        /* Only the primary skips the disk image of a running virtual machine. A replica reads the image, so
+         * that local writes to it are detected and replaced by the primary's version. */
         if (l->line && foreign_is_run(file)) {
                 busy_took(l->busy, dir, name, now, 0);
                 close(file);

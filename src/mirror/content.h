@@ -36,14 +36,15 @@ bool content_begins(struct look *l, int fd, const char *name, const struct item 
 
 /* Hashes the first `size` bytes of an open file. Returns 0 or a negative errno. */
 int content_hash(struct look *l, int fd, uint64_t size, uint8_t hash[static MIRROR_HASH]);
-/* Works like content_of(), but reads the open file itself instead of a snapshot, and omits the extended
- * attributes. `size` is the file's recent size, or -1 if unknown; a small size skips the tests that apply
- * only to large files. */
+/* Works like content_of() for a file that is already open as `file`. Unlike content_of(), it never reads a
+ * snapshot, and does not read the extended attributes. `size` is the file's recent size, or -1 if unknown.
+ * For a small size, the function skips the checks for a growing or partly written file. */
 enum content_read content_in_place(struct look *l, int file, const char *dir, const char *name, uint64_t seen,
                                    int64_t size, struct item *ret_item, int64_t *ret_ctime);
 
-/* Reads the file `name` in the directory `dir`, which is open as `fd`. `seen` is the expected inode; the
- * result is CONTENT_LATER if another file has taken the name. `*ret_ctime` is the ctime for which the item is
- * valid, or 0 if the file may still be changing. The caller must free the item's `extra`. */
+/* Reads the hash and metadata of the file `name` into `*ret_item`. The file is in the directory `dir`, which
+ * is open as `fd`. `seen` is the expected inode; the result is CONTENT_LATER if another file has taken the
+ * name. `*ret_ctime` is the ctime for which the item is valid, or 0 if the file may still be changing. The
+ * caller must free the item's `extra`. */
 enum content_read content_of(struct look *l, int fd, const char *dir, const char *name, uint64_t seen,
                              struct item *ret_item, int64_t *ret_ctime);

@@ -89,7 +89,8 @@ void copy_follow(struct copy *c, bool again, bool on)
                 copy_hold_no_more(c);
         lines_set(&theirs, (struct stamp){.line = c->line, .version = INT64_MAX});
         manifest_begin(c->manifest);
-        /* The new timeline's first scan has found every file that was being moved at the restart. */
+        /* The same primary has only restarted, so the held-back files need not be quarantined. They are held
+         * until the end of the new timeline's first scan, which has found any file that was being moved. */
         if (on) {
                 manifest_hold_until(c->manifest, c->floor);
                 manifest_leave_on(c->manifest, manifest_number(c->manifest, "seen"), c->line);
@@ -193,7 +194,9 @@ static bool is_left_alone(struct copy *c, const char *dir)
 
         if (strcmp(dir, c->last) == 0)
                 return c->last_is_left;
-        if (c->last_is_left) /* Otherwise `c->last` stays, because its ancestors need not be checked again. */
+        /* If the cached directory is replicated, it stays in `c->last`, so that the loop need not check its
+         * ancestors again. */
+        if (c->last_is_left)
                 c->last[0] = '\0';
         text_copy(path, sizeof(path), dir);
         for (c->last_is_left = false; path[0] && !c->last_is_left && !item_is_within(c->last, path);
@@ -245,7 +248,8 @@ static int leave_alone(struct copy *c, const struct wanted *w)
         for (size_t i = 0; i < rows.count; i++) {
                 struct wanted below = {.is.kind = ITEM_LEFT};
                 if (wanted_is_gone(c->manifest, path, rows.row[i].name))
-                        /* This entry was deleted before the primary stopped replicating the path. */
+                        /* The primary deleted this entry before it stopped replicating the path. Keep the
+                         * row, so that the deletion is still applied. */
                         continue;
                 text_copy(below.dir, sizeof(below.dir), path);
                 text_copy(below.name, sizeof(below.name), rows.row[i].name);
@@ -275,8 +279,9 @@ static int do_directory(struct copy *c, const struct wanted *w, uint64_t told)
         return error;
 }
 
-/* Returns true if the entry at this name is local to this node and must not be replaced. Scans ignore a name
- * that the primary does not replicate, so anything that has appeared there since is examined here. */
+/* Returns true if the entry at this name is local to this node and must not be replaced: a mount point, a
+ * database directory or a special file. `r` is the name's manifest row. A replica's scans ignore a name that
+ * the primary does not replicate, so for such a name the function examines the file system itself. */
 static bool is_own(struct copy *c, const struct wanted *w, const struct row *r)
 {
         struct row own = {.name = (char *)w->name, .is.kind = ITEM_LEFT};
@@ -296,8 +301,9 @@ static bool is_own(struct copy *c, const struct wanted *w, const struct row *r)
         return is;
 }
 
-/* Returns true if the entry needs no work. Either the name or one of its ancestors is local to this node and
- * not replicated, or the replica already has the entry as published and only records the new stamp. */
+/* Returns true if the entry needs no change to the tree. There are two such cases. The name or one of its
+ * ancestors may be local to this node and not replicated. Or the replica may already have the entry as
+ * published; the function then records the entry's new version in the manifest. */
 bool round_is_done(struct copy *c, const struct wanted *w)
 {
         char path[ITEM_PATH];
@@ -316,7 +322,8 @@ bool round_is_done(struct copy *c, const struct wanted *w)
                 r.first = w->first;
                 manifest_stamp(c->manifest, w->dir, &r);
         }
-        /* Local additions and removals may have changed the directory's mtime, which scans ignore. */
+        /* Adding or removing entries locally may have changed the directory's mtime, and scans do not notice
+         * that. Have restore_times() set it again. */
         if (here && r.is.kind == ITEM_DIRECTORY && item_path(w->dir, w->name, path))
                 marks_add(&c->touched, path);
         row_done(&r);
@@ -390,7 +397,8 @@ static bool lower_by_wanted(void *user, const struct wanted *w)
                 held = row.stamp.version == STAMP_LEFT ? held : row.stamp;
                 row_done(&row);
         }
-        /* A file from an earlier timeline precedes every version of the current one. */
+        /* If the entry comes from an earlier timeline, pass 0: without that file, the replica has not reached
+         * any version of the current timeline. */
         reach_unfinished(&r->reach, r->copy->line, held, w->stamp.line == r->copy->line ? w->first : 0);
         return true;
 }
@@ -413,7 +421,7 @@ static void weigh(struct copy *c, uint64_t told, uint64_t sight)
         for (int part = 0; part <= WANTED_FILES; part++)
                 wanted_each(c->manifest, (enum wanted_part)part, WANTED_TRIED, lower_by_wanted, &r);
         manifest_content(c->manifest, CONTENT_LEFT, lower_by_content, &r);
-        /* The replica has everything, so any content that was lost locally has been restored. */
+        /* The replica has every published content, so clear its list of contents that it had lost. */
         if (r.reach.reach == told)
                 manifest_content_drop(c->manifest, CONTENT_LACKED, INT64_MAX);
         copy_owe(c, &r.reach);

@@ -18,6 +18,7 @@
 #include <stdatomic.h>
 #include <stdio.h>
 
+/* The callbacks through which a replica gets file contents from the primary. */
 struct copy_owner {
         /* Requests the content of a file from `offset` on. Replies arrive in the order of the requests.
          * Returns 0, or a negative errno if the connection is lost. */
@@ -26,17 +27,18 @@ struct copy_owner {
          * longer has that content, or -ENOTCONN if the connection is lost. After a local write error such as
          * -ENOSPC, the rest of the reply is discarded and the error is returned. */
         int (*receive)(void *user, const struct wanted *w, int fd);
-        /* Performs a delta transfer: fills `fd`, which already has the final size, from the `size` bytes of
-         * the older file `from` and from the parts that only the primary has. No request may be outstanding.
-         * If `cloned` is set, `fd` starts as a reflink of `from`; otherwise it is empty. The callback may
-         * pass the beginning of the new file to copy_stream(). Returns the same values as receive(), or
-         * -ENOENT if the whole file must be transferred. */
+        /* Builds the new file in `fd` by a delta transfer. Unchanged parts are copied from the older file
+         * `from`, which has `size` bytes, and the rest is fetched from the primary. `fd` already has its
+         * final size. If `cloned` is set, `fd` starts as a reflink of `from`; otherwise it has no data. No
+         * request may be outstanding. The callback may pass the beginning of the new file to copy_stream().
+         * Returns the same values as receive(), or -ENOENT if the whole file must be transferred. */
         int (*change)(void *user, const struct wanted *w, int from, uint64_t size, int fd, bool cloned);
         /* Returns the content if it arrived inline with the entry, or NULL. The callback may be NULL. */
         const void *(*along)(void *user, const struct wanted *w);
-        /* Returns an unnamed file that probably holds the first `*ret_size` bytes of the content, or -ENOENT.
-         * The hash state in struct copy then covers those bytes. The caller closes the descriptor. The
-         * callback may be NULL. */
+        /* Returns the descriptor of an unnamed file with data that was fetched before the primary published
+         * the file (prefetch.h), or -ENOENT. The data is probably the first `*ret_size` bytes of the content,
+         * and `hash` in struct copy has already hashed it. The caller closes the descriptor. The callback may
+         * be NULL. */
         int (*prefetched)(void *user, const struct wanted *w, uint64_t *ret_size);
         void *user;
 };
@@ -45,7 +47,8 @@ struct copy_owner {
 #define SMALL_MOST 1024
 struct small_files {
         const struct copy *copy;
-        /* files added; first file that may not be started yet; files started but not yet taken */
+        /* `count` is the number of files added. All files before the index `next` have been started. `open`
+         * counts the files that have been started but not yet returned by small_take(). */
         size_t count, next, open;
         bool helped; /* the helper thread is running */
         bool waits;  /* small_take() is waiting for a file that is being created */
@@ -68,7 +71,8 @@ struct moves {
         bool unsynced;
         bool listed; /* reusable_list() was called in this batch */
         size_t held_count;
-        struct moved_file { /* ring of the large files that were most recently held back */
+        /* ring buffer of the large files that were most recently replaced and are kept for now (M14) */
+        struct moved_file {
                 uint64_t number, size;
                 uint8_t hash[MIRROR_HASH];
         } held[256];
@@ -87,8 +91,8 @@ struct copy {
 
         uint64_t line;     /* the primary's timeline */
         uint64_t floor;    /* version at the end of the primary's first scan */
-        struct lines past; /* earlier timelines that the primary's timeline contains */
-        struct lines mine; /* timelines that this replica contains */
+        struct lines past; /* the earlier timelines whose changes the primary has, each up to a version */
+        struct lines mine; /* the timelines whose changes this replica has, each up to a version */
 
         uint64_t number; /* name of the next file in the work area; never reused */
         char aside[64];  /* quarantine directory within TREE_ASIDE; "" until it is created */
@@ -103,11 +107,14 @@ struct copy {
         /* The following fields belong to copy_sync.c. */
         bool owes;         /* the tree has changes that may not be on disk yet */
         struct reach owed; /* the position to report once those changes are on disk (M17) */
-        uint64_t sight;    /* argument for copy_sight(), from the newest batch that is complete and on disk */
+        /* Files that are held back up to this version may be passed to copy_sight(). The value comes from the
+         * newest batch that is complete and on disk. */
+        uint64_t sight;
         instant owed_since;
         span sync_took; /* duration of the last sync of the whole file system */
-        /* A background sync is running, after which the position `apart` may be reported. The `apart_*`
-         * results belong to the sync thread until it finishes. */
+        /* `syncs` is true while a background thread syncs the file system. When that sync has succeeded, the
+         * position `apart` may be reported. `apart_error` and `apart_took` belong to the thread until it sets
+         * `apart_done`. */
         bool syncs;
         struct reach apart;
         pthread_t syncer;
@@ -129,8 +136,9 @@ struct copy {
 
 /* Cleans up the files that a crash has left in the work area. */
 void copy_recover(struct copy *c);
-/* Quarantines all held-back files. Called when no primary can report any more whether they were moved or
- * deleted (M14). */
+/* Quarantines all held-back files, which are replaced files that were kept because the primary might have
+ * moved them (M14). Called when that primary is gone, and so can never report whether the files were moved or
+ * deleted. */
 void copy_hold_no_more(struct copy *c);
 /* Starts replicating the timeline that `c->line`, `c->floor` and `c->past` describe, and recalculates the
  * position (M18). `again` means that this node already replicated this timeline before the process started.
@@ -142,17 +150,19 @@ void small_begin(struct small_files *s, const struct copy *c);
 /* Starts creating a file whose content arrived inline. The content must remain valid until small_end(). */
 void small_add(struct small_files *s, const struct wanted *w);
 void small_end(struct small_files *s);
-/* Applies as many of the wanted entries (manifest.h) as possible. `told` is the version up to which the
- * primary has published all changes. `sight` is the version up to which no content is out of sight on the
- * primary. Returns 0, or a negative errno if the batch was aborted. */
+/* Applies as many as possible of the entries that the primary has sent (struct wanted in manifest.h). `told`
+ * is the version up to which the primary has published all changes. `sight` is the version up to which the
+ * primary knows of each vanished file whether it was moved or deleted (M6). Returns 0, or a negative errno if
+ * the batch was aborted. */
 int copy_batch(struct copy *c, uint64_t told, uint64_t sight);
-/* Returns true if the position is waiting for a sync, either the next batch's or one that runs in the
- * background. */
+/* Returns true if applied changes may not be on disk yet, so that the replication position cannot advance
+ * before a sync has finished. */
 bool copy_owes(const struct copy *c);
 /* Waits until the applied changes are on disk, and advances the position. Returns 0 or a negative errno. */
 int copy_settle(struct copy *c);
-/* Releases the files that were held back until `version`, because the primary has nothing out of sight up to
- * that version (M14). */
+/* Removes the replaced files that were held back until `version` or an earlier one (M14). The primary must
+ * have determined, for every file that vanished up to that version, whether it was moved or deleted. Deleted
+ * files go to the trash. */
 void copy_sight(struct copy *c, uint64_t version);
 
 /* The inode and ctime of a file just after it was put into the tree. Zero means that the next scan must
@@ -174,8 +184,9 @@ struct placed {
 
 /* Returns true if the work is to be aborted. */
 bool copy_stopped(const struct copy *c);
-/* Creates the item as part[TREE_NEW]/`number` from local data. Returns 0, -ENOENT if only the primary has the
- * content, or another negative errno. */
+/* Creates the wanted entry from local data. The result is part[TREE_NEW]/`number`: the file in the work
+ * area's directory TREE_NEW whose name is `number`. Returns 0, -ENOENT if only the primary has the content,
+ * or another negative errno. */
 int copy_make(struct copy *c, const struct wanted *w, uint64_t number);
 /* Works like copy_make(), but creates a hard link to another name of the same file. */
 int copy_link(struct copy *c, const struct wanted *w, uint64_t number);
@@ -207,12 +218,13 @@ void copy_drop(const struct copy *c, uint64_t number);
 int copy_sync_new(struct copy *c, const uint64_t *number, size_t count);
 /* Works like copy_sync_new() for one open file. */
 int copy_wait_for(const struct copy *c, int fd);
-/* Ends a batch. `r` is the position that may be reported once all of the batch is on disk. */
+/* Ends a batch, and starts a background sync if one is due. `r` is the position that may be reported once all
+ * changes of the batch are on disk. */
 void copy_owe(struct copy *c, const struct reach *r);
 /* Returns true if the file with the status `st` still matches its manifest row. */
 bool copy_is_known(const struct row *r, const struct stat *st);
-/* The ctime in a row whose file this replica has linked or unlinked. The other attributes then decide whether
- * the file matches the row. */
+/* A special value for a row's ctime. This replica has added or removed a hard link to the file, which changed
+ * the real ctime. copy_is_known() then compares the size, mode, owner and mtime instead. */
 #define COPY_TOUCHED (-1)
 /* Opens the file for reading if it still matches its manifest row. Returns a descriptor or a negative
  * errno. */
@@ -248,9 +260,9 @@ struct small_file *small_find(struct small_files *s, const struct wanted *w);
 /* Waits until the small file is safe against a power failure. Returns a descriptor that the caller must
  * close, or a negative errno. May be called only once for each file. */
 int small_take(struct small_files *s, struct small_file *f);
-/* Handles a path that the primary has stopped replicating. Returns true if the replica has a published file
- * there. That file stays, and counts as older than anything that the same primary publishes for the path
- * later. */
+/* Handles a path that the primary has stopped replicating (ITEM_LEFT). Returns true if the replica has a file
+ * or symbolic link at that path, which stays in place. If the primary's history includes that file, its
+ * version becomes STAMP_LEFT, so that this primary can later replace it without causing a quarantine. */
 bool copy_leave(struct copy *c, const struct wanted *w, const char *path);
 /* Removes an entry from the tree. Returns 0 or a negative errno. */
 int copy_remove(struct copy *c, const struct wanted *w, uint64_t told);

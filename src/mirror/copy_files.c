@@ -9,7 +9,7 @@
 #include <unistd.h>
 
 #define WINDOW 128 /* maximum number of pipelined requests */
-/* maximum total size of those requests, so that the primary need not wait for the rest */
+/* maximum total bytes of those requests; the limit keeps the primary from waiting for the rest of them */
 #define WINDOW_BYTES 32768
 
 static bool find_alike(struct round *r, size_t i)
@@ -149,7 +149,8 @@ static void make_alike(struct round *r)
                 if (p->made != MADE_ALIKE)
                         continue;
                 if (r->piece[p->alike].made == MADE_UPDATE) {
-                        p->made = MADE_NOT; /* The next round will find the updated file. */
+                        /* The other name is updated in place, so link to that file in the next round. */
+                        p->made = MADE_NOT;
                         continue;
                 }
                 bool made = r->piece[p->alike].made == MADE_NEW &&
@@ -194,8 +195,9 @@ static int place(struct round *r, struct piece *p, int not_ready, uint64_t told)
         return error;
 }
 
-/* Puts all files of the round into the tree, and only then records them in the manifest. Readers thus need
- * not wait for the manifest, whose rows take effect only when the whole round is committed. */
+/* Puts all files of the round into the tree, and only then records them in the manifest. In this order,
+ * applications see the new files without waiting for manifest updates. Recording them earlier would gain
+ * nothing, because the rows are committed only at the end of the round. */
 static void place_made(struct round *r, int not_ready, uint64_t told)
 {
         for (size_t i = 0; i < r->count; i++) {

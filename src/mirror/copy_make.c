@@ -358,7 +358,8 @@ int copy_take(struct copy *c, const struct wanted *w, uint64_t number)
 
 void copy_stream(struct copy *c, const void *bytes, size_t n, uint64_t offset)
 {
-        /* After a hole, finish_from() hashes the rest from the file. */
+        /* Only contiguous data can be hashed here. After a gap such as a hole, finish_from() reads the rest
+         * back from the file and hashes it. */
         if (!c->streams || offset != c->streamed)
                 return;
         hash_add(c->hash, bytes, n);
@@ -400,8 +401,9 @@ int copy_complete(struct copy *c, const struct wanted *w, uint64_t number)
         return error == -ESTALE ? -ENOENT : error;
 }
 
-/* Opens the current file of that name as the base of a delta transfer. A much shorter file is not worth the
- * additional requests. */
+/* Opens the file that currently has the wanted name, as the base of a delta transfer. Returns -ENOENT if
+ * there is no usable file. A file with less than a quarter of the new size is not worth the additional
+ * requests. */
 static int open_older(struct copy *c, const struct wanted *w, uint64_t *ret_size)
 {
         struct row r;

@@ -115,7 +115,8 @@ static bool lend(struct copy *c, const struct wanted *w, uint64_t number, const 
 {
         char path[ITEM_PATH];
 
-        /* A file that would be quarantined must stay unchanged (M13). */
+        /* Do not reuse a file that must be quarantined when its old name goes away, because such a file must
+         * stay unchanged (M13). */
         if (!item_path(k->dir, k->name, path) || !copy_may_discard(c, path, r) ||
             !link_new(c, copy_open_known(c, k->dir, r), r->is.size, number))
                 return false;
@@ -254,7 +255,8 @@ static bool is_in_tree(struct copy *c, uint64_t inode)
         return path[0] && stat_path(c, path, &st) == 0 && st.st_ino == inode;
 }
 
-/* Releases the held-back files that have been linked into the tree again (M14). */
+/* Removes from TREE_HELD the held-back files that have been linked into the tree under a new name. These
+ * files were renamed, and need not be kept separately (M14). */
 static void release_moved(struct copy *c)
 {
         int at = c->tree->part[TREE_HELD], own = openat(at, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC);

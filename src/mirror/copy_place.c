@@ -1,5 +1,6 @@
-/* Moves entries into and out of a replica's tree, and decides whether a replaced file is discarded, held back
- * or quarantined (M12 to M14). */
+/* Moves entries into and out of a replica's tree, and decides what happens to a replaced file (M12 to M14).
+ * The file is discarded, held back (kept until the primary knows whether the file was moved or deleted), or
+ * quarantined (kept permanently, because it may have data that the primary never had). */
 #include "mirror/copy.h"
 
 #include "base/log.h"
@@ -81,7 +82,8 @@ void copy_keep_aside(struct copy *c, enum tree_part part, const char *file, cons
         name_aside(c);
         int error = move_aside(c, part, file, path);
 
-        /* The file was already removed, but a crash has undone the record of that removal. */
+        /* There is nothing to quarantine: the file was removed before a crash, but the manifest lost the
+         * record of that removal. */
         if (error == -ENOENT && faccessat(c->tree->part[part], file, F_OK, AT_SYMLINK_NOFOLLOW) == -1)
                 return;
         /* Fall back to the file's number as its name, because the content matters more than the name. */
@@ -122,8 +124,8 @@ static bool is_written(int at, const char *file)
         return written;
 }
 
-/* Returns true if the primary is missing this content, or a later content of this name (M9). Content that the
- * current primary has published itself is never missing. */
+/* Returns true if the primary has lost this content, or a newer content of the same path (M9). The old file
+ * must then be kept. Content that the current primary has published itself never counts as lost. */
 static bool is_lacked(struct copy *c, const char *path, const struct row *old)
 {
         uint8_t name[MIRROR_HASH];
@@ -287,8 +289,9 @@ static bool has_own(struct copy *c, const char *path)
         for (size_t i = 0; i < rows.count && fd >= 0 && !own; i++) {
                 const struct row *r = &rows.row[i];
                 if (r->is.kind == ITEM_LEFT && r->is.size == ITEM_LEFT_FILE)
-                        continue;            /* A disk image is quarantined like any other file. */
-                if (r->is.kind == ITEM_LEFT) /* The entry may exist only on the primary. */
+                        continue; /* A disk image is quarantined like any other file. */
+                /* The row may describe an entry that exists only on the primary, so check the local tree. */
+                if (r->is.kind == ITEM_LEFT)
                         own = fstatat(fd, r->name, &st, AT_SYMLINK_NOFOLLOW) == 0;
                 else if (r->is.kind == ITEM_DIRECTORY)
                         own = tree_is_mount(c->tree, path, r->name) ||
@@ -344,7 +347,8 @@ static int put_away_across(struct copy *c, int fd, const char *name, uint64_t nu
         int error = crossing_move(fd, name, at, copy_file(number, file));
         if (tree_stat(c->tree, at, file, &moved) == -1)
                 return error;
-        /* The copy stands in for the original in the comparison with the manifest. */
+        /* crossing_move() made a copy with a new inode. If the original matched its manifest row, let
+         * put_away() treat the copy as matching too. */
         if (is_as_known(old, before, &original))
                 row.inode = as_known.st_ino = moved.st_ino;
         else
@@ -378,8 +382,9 @@ static bool link_other_name(void *user, const char *dir, const struct row *r)
         return !s->linked;
 }
 
-/* Exchanges the staged file with the old one. If the old file cannot be moved away yet, it stays under the
- * temporary name, where a scan finds it. */
+/* Exchanges the new file, which has a temporary name in the target directory, with the old file. If the old
+ * file cannot be moved to the work area yet, it keeps the temporary name, and the next scan finds it
+ * there. */
 static int exchange_across(struct staging *s, uint64_t number, uint64_t told)
 {
         const struct wanted *w = s->w;
@@ -450,7 +455,8 @@ static int exchange(struct copy *c, int fd, const struct wanted *w, uint64_t num
                 return -errno;
         if (S_ISDIR(before.st_mode) && has_own(c, path))
                 return -EBUSY;
-        /* Crash recovery quarantines everything in TREE_SWAP, because it may be the old file. */
+        /* Move the new entry to TREE_SWAP first. After a crash, a file there may be the old or the new one,
+         * so recovery quarantines it instead of discarding it. */
         error = name_new(c, number, new, at, file);
         if (error)
                 return error;
@@ -580,8 +586,9 @@ static int remove_file(struct copy *c, int fd, const char *name, const char *pat
         return 0;
 }
 
-/* Returns true if the directory `path` contains anything that a mirror cannot replicate, whether published or
- * not. A directory that cannot be read counts as such. */
+/* Returns true if the directory `path` is or contains something that a mirror cannot replicate: a mount
+ * point, a database or a special file. The function examines the file system, not the manifest. It also
+ * returns true if a directory cannot be read. */
 static bool has_others(struct copy *c, const char *path)
 {
         char above[ITEM_PATH], below[ITEM_PATH];
@@ -620,9 +627,11 @@ static bool remove_empty(int at, const char *name)
         return unlinkat(at, name, AT_REMOVEDIR) == 0;
 }
 
-/* Handles the deletion of a path that the primary did not replicate (ITEM_LEFT). A local mount or database
- * stays. So does a mount point that was in use while this node was the primary. Files that were replicated
- * before the primary began to skip the path are quarantined. */
+/* Handles the deletion of a path that the primary did not replicate (ITEM_LEFT). Returns -EBUSY and removes
+ * nothing if the path is not a directory, or contains excluded entries or local data such as a mount or a
+ * database. The same applies if this node's own scan has skipped the path, for example because it was a mount
+ * point while this node was the primary. Otherwise the directory is removed. Any files in it were replicated
+ * before the primary began to skip the path, and are quarantined. */
 static int remove_left(struct copy *c, int fd, const struct wanted *w, const char *path,
                        const struct row *old)
 {

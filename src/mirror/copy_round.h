@@ -40,7 +40,7 @@ struct round {
         int error;
 };
 
-/* Fills the round with the next entries of `part` that have not been tried in this batch. */
+/* Fills the round with the next entries of `part` that the current batch has not yet attempted to apply. */
 void round_collect(struct round *r, enum wanted_part part);
 /* Returns true if the entry requires no change to the tree. */
 bool round_is_done(struct copy *c, const struct wanted *w);

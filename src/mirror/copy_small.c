@@ -81,8 +81,9 @@ void small_add(struct small_files *s, const struct wanted *w)
 {
         struct small_file f = {.version = w->stamp.version};
 
-        /* Hard links are excluded, because their names must share one file. On a file system without ordered
-         * writes (order.h), one sync for all files is cheaper. */
+        /* Skip hard-linked files, because their names must share one file. Also skip all files if the file
+         * system does not order its writes (order.h), because one sync for the whole batch is then cheaper
+         * than one per file. */
         if (s->copy->tree->ordered && w->is.kind == ITEM_FILE && !w->is.shared && s->count < SMALL_MOST &&
             (s->count == 0 || s->file[s->count - 1].version < f.version))
                 f.bytes = copy_came(s->copy, w);

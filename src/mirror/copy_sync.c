@@ -1,12 +1,13 @@
 /* Ensures that a replica's data is on disk before a file becomes visible (M12) and before a position is
  * reported (M17).
  *
- * If the file system orders its writes (order.h), a new file waits only for its own data, and not for the
- * journal that other writers share. On other file systems, the sync for a batch's new files also covers
- * everything that earlier batches have put into the tree.
+ * If the file system orders its writes (order.h), it suffices to flush each new file's data. That avoids
+ * waiting for the journal, which other writers share. Elsewhere the whole file system is normally synced
+ * before a batch's new files become visible. That sync also makes the earlier batches durable, and so
+ * advances the position.
  *
- * When no more changes arrive, or the position has waited for OWES_MOST, a separate sync advances the
- * position. That sync runs in a background thread, because it can take seconds on a busy file system and new
+ * A separate sync advances the position when no more changes arrive, or when the position has waited for
+ * OWES_MOST. That sync runs in a background thread, because it can take seconds on a busy file system and new
  * files must not wait for it. */
 #include "mirror/copy.h"
 
@@ -15,7 +16,8 @@
 #include <fcntl.h>
 #include <unistd.h>
 
-/* how long the position may wait for the sync of a later batch */
+/* the longest time that applied changes wait for a later batch to sync them, before a background sync
+ * starts */
 #define OWES_MOST span_ms(500)
 #define SLOW      span_ms(60) /* a file system sync that takes longer indicates other heavy writers */
 #define SYNC_EACH span_ms(2)  /* estimated time to sync a single file */

@@ -299,8 +299,9 @@ int update_receive(struct copy *c, const struct wanted *w, uint64_t number, stru
 
 /* --- Changing the file --- */
 
-/* Sets the attributes of a visible file. The owner and the mode cannot be changed atomically, so the mode is
- * first restricted. Otherwise more users could access the file in between. */
+/* Sets the attributes of a file that applications can already access. The owner and the mode cannot be
+ * changed in one step. Before the owner changes, the mode is therefore reduced to the permissions that both
+ * the old and the new mode grant, so that nobody gains access in between. */
 static int set_attributes(int fd, const struct item *is)
 {
         struct stat st;
@@ -401,7 +402,8 @@ void update_recover(const struct copy *c, const char *name)
         int fd = *at == ' ' ? open_at(c->tree->part[TREE_NEW], name, O_WRONLY) : -1;
         if (fd < 0)
                 return;
-        /* Any other size cannot be the result of this append. */
+        /* Undo the append only if the file's size is within the range that this append could have
+         * produced. */
         if (fstat(fd, &st) == 0 && from > 0 && st.st_size > from && st.st_size <= to)
                 (void)undo(fd, (uint64_t)from, mtime);
         close(fd);

@@ -10,7 +10,8 @@ struct update {
         uint64_t from;             /* size of the local content */
         uint8_t hash[MIRROR_HASH]; /* hash of the local content */
         bool moved;                /* the file had another name, and is linked as part[TREE_NEW]/number */
-        /* memfd with the appended data at its file offset; -1 if there is none or it is in the work area */
+        /* A memfd that holds the appended data, at the same offset as in the file. -1 if there is no such
+         * data, or if it is stored in a file in the work area. */
         int spool;
         int64_t mtime;      /* the file's mtime before the update */
         struct placed file; /* the file's inode and ctime after the last step of this update */
@@ -41,6 +42,6 @@ int update_finish(struct copy *c, const struct wanted *w, uint64_t number, struc
 /* Undoes an append that a crash has interrupted, if `name` in part[TREE_NEW] is the undo record of an
  * append. */
 void update_recover(const struct copy *c, const char *name);
-/* Returns true if this replica has recently appended to that content, which therefore still exists as the
- * beginning of a file. */
+/* Returns true if this replica has recently appended to a file that had the content `hash`. That content then
+ * still exists, as the beginning of the longer file. */
 bool update_has_extended(const struct copy *c, const uint8_t hash[static MIRROR_HASH]);

@@ -183,10 +183,12 @@ static bool any_btrfs_lacks_checksums(void)
         return lacks;
 }
 
-/* btrfs fails a read of damaged data, so content that can be read is the content that was written. ext4 and
- * XFS update the timestamps for every write, so different content is damage. Other file systems, such as
- * tmpfs, may miss a write through a memory mapping. With 128-byte inodes, ext4 stores whole seconds, and
- * misses a second write within the same second. */
+/* The result depends on what the file system guarantees:
+ * - btrfs has its own checksums and fails a read of damaged data. Readable content is therefore what was
+ *   written, and the manifest is wrong.
+ * - ext4 and XFS update the timestamps for every write, so different content is damage. The exception is ext4
+ *   with 128-byte inodes, which stores whole seconds and misses a second write within one second.
+ * - Other file systems, such as tmpfs, may miss a write through a memory mapping, so the cause is unknown. */
 enum damage_kind damage_classify(int fd)
 {
         struct statfs fs;

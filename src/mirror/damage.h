@@ -1,8 +1,8 @@
 /* Lists the files on this node whose content does not match the checksum in the manifest (M27).
  *
  * There is one list per process, and any thread may use it. A file is identified by its inode, so an entry
- * covers all hard links and survives a rename. The manifest keeps the recorded checksum of such a file, so
- * the content on the disk is never published. */
+ * covers all hard links and survives a rename. Scans leave the original checksum of a listed file in the
+ * manifest, so the mismatching content is never published as a new version. */
 #pragma once
 
 #include "mirror/item.h"
@@ -37,8 +37,8 @@ bool damage_get(uint64_t inode, struct damage *ret);
 /* Gets the entry with the lowest inode number above `after`. Returns false if there is none. */
 bool damage_next(uint64_t after, struct damage *ret);
 void damage_remove(uint64_t inode);
-/* Logs and removes all entries. Called when the hash seed of their checksums has been lost. `tree` is the
- * mirrored directory. */
+/* Logs and removes all entries. Called when the manifest has lost the hash seed, without which the recorded
+ * checksums are useless. `tree` is the path of the mirrored directory, for the log message. */
 void damage_abandon(const char *tree);
 void damage_set_failure(uint64_t inode, const char *why);
 size_t damage_count(void);

@@ -13,14 +13,18 @@ enum deleted_tag {
         DELETED_DONE      /* 0 or an errno, as u32 */
 };
 
-/* Handles `deleted`: replies with one row for each entry that this node keeps below the path. "since_ms"
- * limits the age. With "restore", the deleted directories above the path are included, and each row has the
- * members "id", "mtime" and "inode". With "parents", directories that only held deleted entries are included
- * too, and have the member "parent". */
+/* Handles the request `deleted`. The reply has one row for each deleted entry that this node keeps below the
+ * path. The request has these optional arguments:
+ * - "since_ms" selects only the entries that were deleted within this many ms.
+ * - "restore" adds the deleted directories above the path, and gives each row the members "id", "mtime" and
+ *   "inode".
+ * - "parents" adds the directories that were not deleted themselves but held deleted entries. Their rows have
+ *   the member "parent". */
 void deleted_serve_list(struct mirror_request *r);
 /* Handles `fetch-deleted`: sends kept entries to another node. Each object in the array "entries" selects one
  * entry by its "id". */
 void deleted_serve_fetch(struct mirror_request *r);
-/* Handles `restore` on the primary (restore.c): restores the entries that the "nodes" keep below the path.
- * Each node is given by "name" and "address". */
+/* Handles the request `restore` on the primary (restore.c), which restores the deleted entries below the
+ * path. The argument "nodes" lists the nodes from which the entries can be fetched, each with "name" and
+ * "address". */
 void deleted_serve_restore(struct mirror_request *r);

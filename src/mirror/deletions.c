@@ -15,21 +15,24 @@
 #include <unistd.h>
 #include <xxhash.h>
 
-#define PROBLEM        "mirror-mass-deletion"
-#define PROBLEM_MS     3600000
-#define RENAME_MS      2000  /* minimum time for which an arrival is remembered */
-#define RENAME_HELD_MS 60000 /* the minimum time while files are held back */
+#define PROBLEM    "mirror-mass-deletion"
+#define PROBLEM_MS 3600000
+/* minimum time for which a received entry is remembered as the possible new name of a renamed file */
+#define RENAME_MS      2000
+#define RENAME_HELD_MS 60000 /* replaces RENAME_MS while replaced files are held back (M14) */
 #define COUNT_EVERY_MS 1000  /* minimum interval between counts of the tree's files */
 #define COUNT_SHARE    100   /* counting may use at most 1/100 of the time */
-#define TWINS_MAX      100 /* maximum number of identical files to examine; with more, a rename is assumed */
-#define LARGE          (COPY_LARGE / 2)
+/* Maximum number of files with the same content to examine in search of a deleted file's new name. If there
+ * are more, the file is assumed to have been renamed. */
+#define TWINS_MAX 100
+#define LARGE     (COPY_LARGE / 2)
 
 struct deletions {
         struct trash *trash;
         int64_t keep_ms;
         struct arrivals arrivals;
         int64_t aged_ms, count_ms, warn_ms;
-        uint64_t deleted, arrived; /* numbers of files since the last count */
+        uint64_t deleted, arrived; /* files deleted and received since the last count_files() */
         uint64_t dropped;          /* deleted files that could not be kept, since the last warning */
         pthread_mutex_t lock;      /* protects `mass` */
         struct mass_deletion mass;
@@ -72,7 +75,8 @@ void deletions_note_arrival(struct copy *c, const struct wanted *w, uint64_t ino
         if (!d || c->mine.count == 0) /* The initial synchronization contains no renames. */
                 return;
         d->arrived++;
-        /* The manifest can find a file by its hash, but a directory or symbolic link only by its path. */
+        /* was_renamed() must find the entry again. It can look up a regular file by its hash, so only
+         * directories and symbolic links need their path stored. */
         arrivals_add(&d->arrivals, key_of(&w->is),
                      w->is.kind != ITEM_FILE && item_path(w->dir, w->name, path) ? path : NULL);
         if (w->is.size >= LARGE)

@@ -26,6 +26,6 @@ void deletions_dispose(struct copy *c, int at, const char *file, const char *pat
 void deletions_release(struct copy *c, const struct held *h);
 /* Records the attributes of a removed directory in the trash, unless the directory was renamed. */
 void deletions_note_directory(struct copy *c, const char *path, const struct item *is);
-/* Expires old arrivals and checks for a mass deletion. To be called after each reply from the primary,
- * outside of a transaction. */
+/* Forgets entries that arrived too long ago to be part of a rename, and checks for a mass deletion. To be
+ * called after each reply from the primary, outside of a transaction. */
 void deletions_review(struct copy *c);

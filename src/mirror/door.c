@@ -162,8 +162,8 @@ static int listen_inside(struct door *d)
         return d->listens ? 0 : -errno;
 }
 
-/* Returns true if another haven-mirror may be running for the same mirror. Any user can bind an abstract
- * socket, so a name that is in use is no proof. */
+/* Returns true if the Unix socket's name may be held by another haven-mirror for the same mirror. Any user
+ * can bind an abstract socket, so the function connects and checks the peer's user ID. */
 static bool has_twin(const struct door *d)
 {
         struct sockaddr_un name;
@@ -172,7 +172,8 @@ static bool has_twin(const struct door *d)
 
         if (fd == -1)
                 return true;
-        /* A hung haven-mirror has a full listen backlog, so its user ID cannot be checked. */
+        /* If the listen backlog is full, the user ID cannot be checked. The listener may then be a hung
+         * haven-mirror, so return true. */
         bool twin = connect(fd, (struct sockaddr *)&name, size) == 0 ? is_ours(fd) : errno != ECONNREFUSED;
         close(fd);
         return twin;

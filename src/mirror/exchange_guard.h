@@ -6,7 +6,9 @@
 
 #include "mirror/copy.h"
 
-/* Checks the old file after `name` in `dir` has been exchanged with `old` in `at`. Returns 0 if `c->expected`
- * is NULL or matches the old file. Otherwise returns -ESTALE if the exchange was undone, or another negative
- * errno. The caller quarantines `old` in every case. */
+/* Checks that the file that a repair has just replaced was unchanged. The replacement is now `name` in the
+ * directory `dir`, and the replaced file is `old` in the directory `at`. Returns 0 if the replaced file
+ * matches `c->expected`, or if that is NULL. Otherwise exchanges the two files back and returns -ESTALE, or
+ * another negative errno if that fails. During a repair, the caller quarantines the file that is then named
+ * `old`, whatever the result. */
 int exchange_confirm(const struct copy *c, int at, const char *old, int dir, const char *name);

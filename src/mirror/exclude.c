@@ -69,7 +69,8 @@ static void forget_excluded(const struct exclude *e, struct manifest *m, char di
                         forget_excluded(e, m, dir);
                         dir[length] = '\0';
                 }
-                /* The entry of a mount point or database does not show whether it is a directory. */
+                /* The row of a mount point or database (ITEM_LEFT) does not say whether it is a directory, so
+                 * match it both as a file and as a directory. */
                 if (exclude_has(e, dir, r->name, r->is.kind == ITEM_DIRECTORY) ||
                     (r->is.kind == ITEM_LEFT && !item_is_file(&r->is) && exclude_has(e, dir, r->name, true)))
                         manifest_forget(m, dir, r->name);
@@ -107,8 +108,10 @@ int exclude_apply(struct exclude *e, struct manifest *m, const char *own, const 
                 manifest_set_bytes(m, PRIMARY, now.primary, strlen(now.primary));
                 forget_excluded(&now, m, (char[ITEM_PATH]){""});
         }
-        /* The position says nothing about paths that were excluded. As after a rebuild of the manifest, a replica therefore compares
-         * all entries, and a primary makes the replicas quarantine the files that it does not have. */
+        /* Some paths may have stopped being excluded, and the replication position says nothing about them
+         * (M29). Set the same flag as after a rebuild of the manifest. A replica then compares all its
+         * entries with the primary's, and a primary makes the replicas quarantine the files that it does not
+         * have. */
         if (!still_excludes(&now, before.own) || !still_excludes(&now, before.primary))
                 manifest_set_number(m, "rebuilt", 1);
         int error = manifest_commit(m);

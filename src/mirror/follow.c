@@ -15,15 +15,18 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define CALL_PATIENCE 2000      /* connect timeout, in ms */
-#define PATIENCE      500       /* ms for which the primary may delay its reply to wait for changes */
-#define LINGER        50        /* the shorter delay while a sync is due, which a prompt batch could share */
-#define ALONG         (4 << 20) /* maximum bytes of inline file content in one reply */
-#define AGAIN         300       /* ms between connection attempts */
-#define FULL          3000      /* ms before a retry when the disk is full */
-#define WORD          1000      /* ms to wait for haven-core to name a primary */
-#define OLDER         60000     /* ms until a receiver gives up a timeline that no primary knows */
-/* maximum ms that an unfinished file keeps replaced files held back; some files never finish */
+#define CALL_PATIENCE 2000 /* connect timeout, in ms */
+#define PATIENCE      500  /* ms for which the primary may delay its reply to wait for changes */
+/* replaces PATIENCE while applied changes await a sync, which a batch that follows soon can share */
+#define LINGER 50
+#define ALONG  (4 << 20) /* maximum bytes of inline file content in one reply */
+#define AGAIN  300       /* ms between connection attempts */
+#define FULL   3000      /* ms before a retry when the disk is full */
+#define WORD   1000      /* ms to wait for haven-core to name a primary */
+/* ms after which a receiver accepts a primary with older files than its own (M10) */
+#define OLDER 60000
+/* Replaced files stay held back while any entry is unapplied, but at most for this many ms, because some
+ * entries can never be applied. */
 #define HOLD  60000
 #define NAMES 10000 /* the former names are pruned each time this many have arrived */
 #define JUMP  2000  /* if the lag drops by more ms than this, haven-core is notified at once */
@@ -117,7 +120,7 @@ static int follow_line(struct follow *f, const struct say_welcome *w)
         c->floor = w->floor;
         c->past = w->past;
         f->oldest = f->newest = (struct due){0};
-        f->done_ms = mirror_now_ms(); /* No file of the new timeline has been tried yet. */
+        f->done_ms = mirror_now_ms(); /* Restart the HOLD timer for the new timeline. */
         copy_follow(c, again, w->before && w->before == seen);
         manifest_begin(f->m->manifest);
         manifest_set_number(f->m->manifest, "seen", w->line);
@@ -155,8 +158,8 @@ static int hear_older(struct follow *f, bool older)
         return manifest_commit(m->manifest);
 }
 
-/* Adopts the hash seed from the refusal of a primary that is still scanning. A replica that has no position
- * to lose can then scan its own tree at the same time. */
+/* Reads the hash seed from the refusal of a primary that is still scanning, so that this replica can scan its
+ * own tree meanwhile. A new seed resets the manifest, so only a replica without a position adopts it. */
 static void prepare(struct follow *f, struct reader *r)
 {
         const uint8_t *seed = reader_left(r) >= HASH_SEED ? get_bytes(r, HASH_SEED) : NULL;
@@ -217,8 +220,8 @@ static int greet(struct follow *f)
                 return error ? error : -EAGAIN;
         f->cuts = w.cuts;
         error = follow_line(f, &w);
-        /* The wanted entries belong to one connection. The primary sends them again, starting from this
-         * replica's position. */
+        /* Discard the unapplied entries of the previous connection. The primary sends them again, starting
+         * from this replica's position. */
         struct stamp newest = lines_newest(&f->copy.mine);
         f->told = newest.line == w.line ? newest.version : 0;
         f->all |= f->told == 0 || account_is_rebuilt(m);
@@ -288,7 +291,8 @@ static int hear_news(struct follow *f, struct say_told *ret_told)
                         hear_entry(&r, &w);
                         if (r.failed && !w.name[0])
                                 continue; /* The name is not valid, so no such entry can exist here. */
-                        /* Leave the local entry unchanged, so that it is not treated as deleted. */
+                        /* If the item cannot be decoded, keep the local entry as it is; omitting it could
+                         * cause its deletion. */
                         if (r.failed)
                                 leave_alone(f, &w);
                         follow_adapt(f, &w);
@@ -362,9 +366,9 @@ static bool has(const struct follow *f, const struct due *d)
         return d->asked_ms > 0 && newest.line == f->copy.line && newest.version >= d->version;
 }
 
-/* Updates the lag without comparing the clocks of two machines: on reaching a target, the replica has
- * everything that existed when it sent that request. If a sync spans many requests, only the oldest target
- * may have been reached. */
+/* Updates the lag without comparing the clocks of two machines. A replica that has reached the version in a
+ * reply has everything that was published when it sent the request. Several replies may arrive during one
+ * sync, so the oldest target is checked if the newest has not been reached. */
 static void note_level(struct follow *f)
 {
         struct due reached = {0};
@@ -466,7 +470,8 @@ int follow_turn(struct follow *f)
         f->prefetch.announced = false;
         say_ask(f->wire, &ask);
         int error = wire_flush(f->wire);
-        /* A failed primary never replies, so do not wait for the reply before syncing. */
+        /* A failed primary never replies. If the reply is late, sync the applied changes now, so that the
+         * position is up to date for a failover. */
         if (!error && owes && !wire_wait(f->wire, 2 * LINGER))
                 error = settle(f);
         small_begin(&f->copy.small, &f->copy);
@@ -482,13 +487,15 @@ int follow_turn(struct follow *f)
                 return error;
         if (f->copy.unfinished == 0)
                 f->done_ms = now;
-        /* Keep the held-back files while entries are unfinished: a file that was moved and changed may be
-         * gone from its old name but incomplete under its new name. */
+        /* Keep the held-back files while entries are unfinished, unless the disk is full or HOLD has elapsed.
+         * A file that was moved and changed may be gone from its old name but incomplete under its new
+         * name. */
         if (f->copy.unfinished == 0)
                 copy_sight(&f->copy, f->copy.sight);
         else if (f->copy.full || now - f->done_ms > HOLD)
                 copy_sight(&f->copy, told.sight);
-        /* Name the manifest, because the tree's disk may have plenty of space. */
+        /* If the manifest's disk is the full one, name the manifest in the error; the tree's disk may have
+         * space. */
         if (f->copy.full && !manifest_has_room(f->m->manifest))
                 text_format(f->copy.why, sizeof(f->copy.why), "%s: %s", f->m->manifest_path,
                             strerror(ENOSPC));
@@ -510,8 +517,8 @@ int follow_turn(struct follow *f)
         note_level(f);
         show(f);
         error = prefetch_continue(f);
-        /* Free some space or pause, so that contents are not transferred in vain continuously. The connection
-         * stays open, because deletions may free space. */
+        /* The disk is full. Shrink the trash, or else pause, so that the same files are not transferred again
+         * and again in vain. The connection stays open, because deletions may free space. */
         if (f->copy.full) {
                 if (!manifest_has_room(f->m->manifest) || !trash_shrink(f->m->trash))
                         mirror_wait(f->m, FULL);
@@ -643,8 +650,8 @@ static void tell_error(const struct follow *f, int error)
                         m->manifest_path, strerror(-error));
                 return;
         default:
-                /* Report only the last node of each cycle; otherwise the log would repeat every node's error
-                 * forever. */
+                /* A receiver tries all nodes in turn. Report the error once per cycle, so that the log does
+                 * not repeat every node's error forever. */
                 if (f->node == 0)
                         mirror_say(
                                 m,

@@ -25,20 +25,21 @@ struct follow {
         struct mirror *m;
         struct copy copy;
         struct look look;
-        struct wire *wire;         /* NULL while not connected to a primary */
-        uint64_t told;             /* the primary has sent all entries up to this version */
-        bool all;                  /* request the full listing instead of only the changes */
-        bool compares;             /* a full listing has arrived, and some of its entries are unfinished */
+        struct wire *wire; /* NULL while not connected to a primary */
+        uint64_t told;     /* the primary has sent all entries up to this version */
+        bool all;          /* request the full listing instead of only the changes */
+        bool compares;     /* a full listing has arrived, and not all of its entries have been applied yet */
         uint64_t comparison;       /* ticket of the requested comparison (repair.h) */
         int64_t comparison_ms;     /* when the listing for that comparison was processed; 0 if not yet */
-        unsigned names;            /* counts the former names received, in order to prune them periodically */
+        unsigned names;            /* number of renames received; old renames are pruned periodically */
         bool cuts;                 /* the primary supports SAY_CHUNKS */
         int64_t level_ms;          /* the replica has every change made up to this time (mirror_now_ms()) */
         int64_t received_ms;       /* the replica has every change published up to this time */
-        char unread[TREE_WHY];     /* the last periodic scan's read error; may be "" */
+        char unread[TREE_WHY];     /* the read error of the last periodic scan, or "" */
         struct stamp durable;      /* the position that is stored in the manifest on disk */
         char unpublished[SAY_WHY]; /* why the primary has not published its latest changes; may be "" */
-        struct due oldest, newest; /* the oldest and the newest target not yet reached */
+        /* the oldest and the newest lag target (struct due) that the replica has not reached yet */
+        struct due oldest, newest;
         struct along *along;
         struct prefetch prefetch;
         struct owners owners;
@@ -79,7 +80,8 @@ void follow_adapt(const struct follow *f, struct wanted *w);
  * be looked up; the entries must then not be applied. */
 int follow_check_owners(const struct follow *f);
 
-/* Queues a request for a file or a part of a file (follow_fetch.c). Returns 0 or -ENOTCONN. */
+/* Queues a request for a file or a part of a file (follow_fetch.c). Always returns 0; a lost connection is
+ * detected when the reply is read. */
 int follow_ask(struct follow *f, enum say tag, const struct wanted *w, uint64_t offset, uint64_t size);
 /* Reads the primary's next message like wire_next(), and records that the primary is alive, even during a
  * long transfer. */

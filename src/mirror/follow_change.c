@@ -160,8 +160,9 @@ static void hear(struct cutting *k)
         }
 }
 
-/* Records a chunk of the older file, and reads any messages that have arrived. The chunk list of a large file
- * exceeds the kernel's socket buffer (wire.h). */
+/* Records a chunk of the older file, and reads the part of the primary's chunk list that has arrived. The
+ * list of a large file exceeds the socket buffer, and the connection is dropped if the replica stops reading
+ * (wire.h). */
 static bool on_older(void *user, const struct chunk *c)
 {
         struct cutting *k = user;
@@ -373,7 +374,8 @@ int follow_change(void *user, const struct wanted *w, int from, uint64_t size, i
         int error = c.in_place ? find_parts(&c, SAY_SUMS, &parts) : 0;
         if (!error && (!c.in_place || missing_bytes(&parts) > size / SHIFTED))
                 error = find_parts(&c, SAY_CHUNKS, &parts);
-        /* A range that is written again must be hashed again (M12). */
+        /* `copy->hash` covers the first `streamed` bytes of the new file. If some of those bytes are about to
+         * be rewritten, start the hash over (M12). */
         if (parts.count > 0 && parts.part[0].offset < copy->streamed) {
                 hash_begin(copy->hash);
                 copy->streamed = 0;

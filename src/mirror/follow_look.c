@@ -6,7 +6,7 @@
 #define REST       1000    /* ms between scans of the busy files */
 #define TURN_EVERY 200     /* ms between requests to the primary during a periodic scan */
 #define SHARE      10      /* pause after a full scan, as a multiple of the scan's duration */
-#define SHARE_TOLD 500     /* that multiple if file events are available */
+#define SHARE_TOLD 500     /* replaces SHARE if file events are available */
 #define LONGEST    1800000 /* upper limit of the pause that SHARE_TOLD gives, in ms */
 
 static void schedule_scan(struct follow *f, int64_t took)

@@ -34,8 +34,9 @@ void follow_adapt(const struct follow *f, struct wanted *w)
                 owners_translate(&f->owners, &w->is);
                 return;
         }
-        /* Turn the excluded entry into a deletion. This affects only an existing manifest entry, which would
-         * have another type and therefore not be excluded. */
+        /* The entry is excluded on this replica, so turn it into a deletion. Excluded files have no manifest
+         * row, and a deletion leaves them alone. If the name does have a row, the local entry has another
+         * type that no pattern matches, and is outdated. */
         item_done(&w->is);
         w->is = (struct item){.kind = ITEM_GONE};
 }

@@ -18,8 +18,8 @@ static bool has_entry(int fd, const char *dir, const char *name, mode_t type)
         return fstatat(fd, path, &st, 0) == 0 && (st.st_mode & S_IFMT) == type;
 }
 
-/* A file name alone proves nothing, because anybody might upload such a file. Both database servers create
- * these subdirectories first. */
+/* A file such as PG_VERSION alone proves nothing, because a user might upload a file with that name. The
+ * check therefore also requires the subdirectories that each database server creates first. */
 bool foreign_is_database(int fd, const char *name)
 {
         if (has_entry(fd, name, "PG_VERSION", S_IFREG) && has_entry(fd, name, "global", S_IFDIR) &&
@@ -33,7 +33,8 @@ bool foreign_is_database(int fd, const char *name)
  * write, even while it is idle. */
 #define QEMU_FIRST  100
 #define QEMU_WRITES 101
-#define QEMU_MOST   8 /* maximum number of adjacent bytes that the kernel reports as one lock */
+/* maximum length of QEMU's lock; the kernel reports adjacent locked bytes as one lock */
+#define QEMU_MOST 8
 
 bool foreign_is_run(int fd)
 {

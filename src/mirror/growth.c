@@ -20,8 +20,9 @@ static struct log {
         dev_t device;
         uint64_t inode;
         uint8_t hash[MIRROR_HASH]; /* hash of the content that was read last */
-        uint8_t ending[ENDING];    /* the last bytes of that content, which reveal a truncation */
-        int64_t read_ms;           /* when the file was last read completely */
+        /* the last bytes of that content; if they change, the file was truncated and rewritten */
+        uint8_t ending[ENDING];
+        int64_t read_ms; /* when the file was last read completely */
 } logs[LOGS];
 static size_t log_count;
 
@@ -82,8 +83,9 @@ static bool read_new_part(struct look *l, int file, const struct log *g, const s
         bool continues = memcmp(g->hash, old->hash, MIRROR_HASH) == 0 &&
                          read_ending(file, old->size, ending) && memcmp(ending, g->ending, ENDING) == 0;
 
-        /* Check the writers last, so that the check covers the data just read. Check them in every case, so
-         * that the events before a complete read are consumed. */
+        /* Call appenders_only() after reading, so that its answer covers the data just read. Call it even if
+         * the whole file must be read anyway, because that consumes the events from before the complete
+         * read. */
         *ret_untouched = appenders_only(g->watch, file) && continues;
         return *ret_untouched && hashed;
 }

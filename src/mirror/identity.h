@@ -9,7 +9,7 @@
 
 #define IDENTITY_NAME 256
 #define IDENTITY_MAX                                                                                         \
-        65536 /* maximum number of IDs that are cached even without a name; any user can put any ID into an ACL */
+        65536 /* Maximum number of cached lookups; beyond it, IDs without a name are not cached. A limit is needed because any user can put arbitrary IDs into an ACL. */
 
 struct identity {
         bool is_group;
@@ -19,9 +19,12 @@ struct identity {
 
 enum identity_result { IDENTITY_PENDING, IDENTITY_NONE, IDENTITY_FOUND };
 
-/* Look up the name for an ID, or the ID for a name, and complete `i` if it is found. With `wait`, the first
- * lookup may block for up to two seconds. Once IDENTITY_MAX entries are cached, identity_find_name() for a
- * new ID stays pending without `wait`, and its result is cached only if the ID has a name. */
+/* identity_find_name() looks up the name for `i->id`, and identity_find_id() the ID for `i->name`. On
+ * IDENTITY_FOUND, the result is stored in `i`. IDENTITY_PENDING means that the background thread has no
+ * answer yet. With `wait`, the call waits up to two seconds for that answer.
+ *
+ * When the cache has IDENTITY_MAX entries, identity_find_name() looks up a new ID only with `wait`, and
+ * caches the result only if the ID has a name. */
 enum identity_result identity_find_name(struct identity *i, bool wait);
 enum identity_result identity_find_id(struct identity *i, bool wait);
 /* Returns a counter that increases whenever a result changes. */

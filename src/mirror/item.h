@@ -26,9 +26,10 @@ enum item_kind {
         ITEM_LEFT,
         ITEM_KINDS
 };
-/* A special value of `size`. In an ITEM_LEFT, it marks a disk image that is published once its virtual
- * machine has stopped. In an ITEM_GONE, it marks a file that is in use as such an image under another name,
- * so that only the replicas still have its published content. */
+/* A special value for the `size` of an item that is not an ITEM_FILE. In an ITEM_LEFT, it marks the disk
+ * image of a running virtual machine, which is published once the machine has stopped. In an ITEM_GONE, it
+ * means that the file still exists under another name, where a virtual machine is writing to it. Only the
+ * replicas then still have its published content. */
 #define ITEM_LEFT_FILE 1
 
 struct item {

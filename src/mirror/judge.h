@@ -15,12 +15,12 @@ struct replaced {
 
 enum fate {
         FATE_DROP,
-        FATE_HOLD, /* hold back until the primary has nothing out of sight (M14) */
+        FATE_HOLD, /* keep for now, until the primary knows whether the file was moved or deleted (M14) */
         FATE_ASIDE /* quarantine; the file may have changes that the primary never had */
 };
 
-/* Decides the fate of a replaced file. `line` is the primary's timeline, and `past` lists the earlier
- * timelines that it contains. */
+/* Decides whether a replaced file is discarded, held back or quarantined. `line` is the primary's timeline,
+ * and `past` lists the earlier timelines whose changes the primary has. */
 enum fate judge_replaced(const struct lines *past, uint64_t line, const struct replaced *r);
 
 /* The position of a replica after a batch (M17). It starts at `told`, and each entry or content that the
@@ -33,11 +33,12 @@ struct reach {
 };
 
 struct reach reach_begin(uint64_t told);
-/* Lowers the position for an entry that could not be finished. `held` is the stamp of the local entry at that
- * name, and `first` is the version in which the name appeared. */
+/* Lowers the position because an entry could not be applied. `held` is the stamp of the local entry with that
+ * name. If that stamp is from the primary's timeline `line`, the position is limited to its version.
+ * Otherwise the position stays below `first`, the version in which the name appeared. */
 void reach_unfinished(struct reach *r, uint64_t line, struct stamp held, uint64_t first);
-/* Lowers the position for a content that is out of sight on the primary and that the replica does not have
- * either. */
+/* Lowers the position to below `born`, the version in which a content appeared. Called for a content that the
+ * replica lacks and cannot fetch, because it has vanished from its name on the primary (M6). */
 void reach_out_of_sight(struct reach *r, uint64_t born);
 /* Advances `mine` to the position `r`, and returns true if `mine` has changed. `past` and `floor` describe
  * the timeline `line`. A position before `floor`, the end of the primary's first scan, is not valid (M8). */

@@ -8,7 +8,7 @@
 #include <string.h>
 #include <sys/xattr.h>
 
-#define RECORD_SIZE 2048 /* the last entries of a very long ACL do not fit and are not recorded */
+#define RECORD_SIZE 2048 /* maximum size of the record; the last IDs of a very long ACL are omitted */
 #define KEY_SIZE    16
 #define FD_PATH     32
 #define AMBIGUOUS   ":" /* cannot be a valid name */

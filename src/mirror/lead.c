@@ -20,15 +20,15 @@
 /* ms until a postponed file is tried again, and between scans during sustained writing */
 #define SOON       8
 #define AT_ONCE    1       /* ms between scans at the start of a burst of writes */
-#define BURST      50      /* length of that start in ms; most writers have finished by then */
+#define BURST      50      /* ms for which AT_ONCE applies; most writers have finished by then */
 #define CALM       1       /* ms without a file event after which the changes are published */
 #define TOGETHER   20      /* maximum ms for which changes are collected before they are published */
 #define REST       1000    /* ms between scans of the busy files */
 #define WHOLE      60000   /* minimum ms between full scans */
-#define WHOLE_POLL 1000    /* that minimum if file events are unavailable */
+#define WHOLE_POLL 1000    /* replaces WHOLE if file events are unavailable */
 #define FILES_A_MS 250     /* estimated files per ms for a scan that reads no contents */
 #define SHARE      10      /* pause after a full scan, as a multiple of the scan's duration */
-#define SHARE_TOLD 500     /* that multiple if file events are available */
+#define SHARE_TOLD 500     /* replaces SHARE if file events are available */
 #define LONGEST    1800000 /* upper limit in ms of the pause that SHARE_TOLD gives; see haven-mirror(5) */
 #define YOUNG      60000   /* ms that the creation of a database directory may take */
 /* number of deletions to remember; a replica that missed more gets the full listing */
@@ -50,8 +50,9 @@ int64_t lead_unpublished(const struct lead *l)
         return earlier(l->unscanned_ms, oldest ? oldest->since_ms : SERVE_NOTHING);
 }
 
-/* Reports the age of the oldest unpublished change to the replicas (M20). `idle` means that the next file
- * event will be noticed at once. Otherwise this thread may be delayed while events are queued. */
+/* Reports the age of the oldest unpublished change to the replicas (M20). `idle` means that no file events
+ * are queued, and that this thread is about to wait for the next one. Without `idle`, events may be waiting
+ * unread, so everything since they were last read counts as possibly unpublished. */
 static void tell_unpublished(struct lead *l, bool idle)
 {
         const struct pending_file *oldest = pending_oldest(&l->look.pending);
@@ -95,8 +96,9 @@ static void show(struct lead *l)
         mirror_set(l->m, &is);
 }
 
-/* Declares that nothing is out of sight up to `version` (M6). Any content that had left the manifest by then
- * would have been found since if it had only been moved. */
+/* Records that every file that vanished from its name up to `version` is accounted for (M6). If such a file
+ * had only been moved, a scan would have found it by now. The replicas may then release the files that they
+ * have held back for this reason (M14). */
 static void see_up_to(struct lead *l, uint64_t version)
 {
         if (version <= l->sight)
@@ -105,11 +107,11 @@ static void see_up_to(struct lead *l, uint64_t version)
         manifest_content_drop(l->m->manifest, CONTENT_LEFT, version);
 }
 
-/* Schedules an early full scan after a read error. Only a full scan retries an unreadable file, and by then
- * the replicas may have removed the file's old name. */
+/* Schedules an early full scan after a read error. Only a full scan retries an unreadable file. If that file
+ * was renamed, the replicas may remove its old name before they can get it under the new one. */
 static void look_soon(struct lead *l)
 {
-        /* The first error may be transient. */
+        /* Retry sooner after the first error, which may be transient. */
         int64_t least = l->unscanned_ms == SERVE_NOTHING ? REST : WHOLE;
         int64_t pause = SHARE * l->took, soon = mirror_now_ms() + (pause > least ? pause : least);
 
@@ -117,8 +119,9 @@ static void look_soon(struct lead *l)
                 l->whole_at = soon;
 }
 
-/* Runs the further scans that find the old name of a renamed file deleted (M6). They belong to the same
- * transaction, so that both names are published together (M26). */
+/* Runs up to two more scans after a renamed file was found, because the deletion of its old name takes
+ * further scans to confirm (M6). These scans belong to the caller's transaction, so that the new name and the
+ * deletion are published together (M26). */
 static void look_for_old_names(struct lead *l)
 {
         struct look *k = &l->look;
@@ -176,11 +179,12 @@ static bool look_once(struct lead *l)
             l->whole_at != 0 && !l->among)
                 see_up_to(l, before);
         if (k->version != before ||
-            /* Include the versions that the running full scan has assigned; otherwise they would be sent
-             * repeatedly. */
+            /* A running full scan may have assigned versions, too. Store them; otherwise their entries would
+             * be sent to the replicas repeatedly. */
             l->among)
                 manifest_set_number(m->manifest, "version", k->version);
-        /* The scan's results are lost, so the contents that it found are still out of sight. */
+        /* If the commit fails, the scan's results are lost. Schedule a full scan, and undo see_up_to(),
+         * because the moved files that this scan found are not recorded. */
         if (manifest_commit(m->manifest) < 0) {
                 l->whole_at = 0;
                 l->sight = sight;
@@ -209,8 +213,9 @@ static void tell(struct lead *l)
         l->told = l->look.version;
 }
 
-/* Forgets the missing contents once every replica has caught up completely (M9). Each replica has then
- * checked all its older files against the list, and has only files that this primary has published. */
+/* Clears the list of contents that this primary has lost, once every replica has caught up completely (M9).
+ * The list tells the replicas which older files to keep. By then, each replica has checked all its older
+ * files against the list, and has only files that this primary has published. */
 static void lack_no_more(struct lead *l)
 {
         struct manifest *m = l->m->manifest;
@@ -246,9 +251,9 @@ static bool between(void *user)
         return !atomic_load(&l->m->stop);
 }
 
-/* Returns the pause before the next full scan. Changes without a file event, such as a write through a hard
- * link outside the tree, are rare. Looking for them should use only a small share of a processor, however
- * many files there are. */
+/* Returns the pause in ms before the next full scan. With file events, a full scan finds only the rare
+ * changes that cause no event, such as a write through a hard link outside the tree. The pause grows with the
+ * scan's duration, so that these scans use only a small share of a processor. */
 static int64_t pause_after(const struct lead *l)
 {
         int64_t pause = SHARE * l->took, told = SHARE_TOLD * l->took;
@@ -310,7 +315,8 @@ bool lead_look_whole(struct lead *l)
                 l->unscanned_ms = m->watch && whole ? SERVE_NOTHING : began;
         int64_t now = mirror_now_ms(), each = (int64_t)l->look.files / FILES_A_MS;
         l->took = now - began;
-        /* The first scan reads all contents, which later scans do not, so use an estimate. */
+        /* The pause before the next full scan depends on `took`. The first scan also reads all contents,
+         * which later scans do not, so estimate their duration from the number of files. */
         if (!l->begun && l->took > each)
                 l->took = each;
         int64_t pause = pause_after(l), least = !whole ? REST : m->watch ? WHOLE : WHOLE_POLL;
@@ -414,7 +420,8 @@ int lead_open(struct lead *l)
         account_publish_rebuilt(m, &l->past);
         manifest_content_found(m->manifest);
         manifest_forget_gone(m->manifest, l->look.line);
-        /* A continued timeline belongs to the same run, of which a power failure may still undo a part. */
+        /* Expire the old names of vanished files only if this is a new run as primary. After a mere restart
+         * of haven-mirror they are still needed, because a power failure may yet undo part of this run. */
         if (!l->before)
                 manifest_names_age(m->manifest);
         manifest_content_drop(m->manifest, CONTENT_LEFT, INT64_MAX);
@@ -442,7 +449,8 @@ bool lead_end_timeline_if_needed(struct lead *l)
         serve_end(
                 l->m->serve,
                 "is restarting replication, because a damaged file was changed; this replica reconnects automatically");
-        busy_wake(l->m->busy); /* The first scan must read the file. */
+        /* Let the first scan of the new timeline read the changed file, even if it is busy. */
+        busy_wake(l->m->busy);
         l->begun = false;
         return true;
 }
@@ -488,9 +496,12 @@ void lead_end(struct lead *l)
         m->looked = l->begun && m->watch && l->whole_at != 0;
 }
 
-/* Runs one scan, at least AT_ONCE ms after the previous one, and less often during sustained writing. Returns
- * false without scanning if another directory has replaced the tree, so that removing the old directory
- * publishes no deletions. A deletion is published only by the second scan after the name has disappeared. */
+/* Runs one scan of the marked paths. Scans are at least AT_ONCE ms apart, or SOON ms during sustained
+ * writing.
+ *
+ * Returns false without scanning if another directory has replaced the tree, so that the removal of the old
+ * directory is not published as deletions. One check per scan suffices, because a deletion is published only
+ * by the second scan after the name has disappeared. */
 static bool look_in_turn(struct lead *l)
 {
         instant now = instant_now();
@@ -564,7 +575,7 @@ static bool go_on(struct lead *l)
                 return true;
         if (atomic_load(&m->finish)) {
                 lead_finish(l);
-                show(l); /* A restart on this node is evaluated against this position. */
+                show(l); /* Report the final position. A later start on this node is checked against it. */
                 return false;
         }
         /* A replica knows a newer timeline: a split brain has healed, and this node remains the primary. */

@@ -7,8 +7,9 @@
 #define SLICE     50   /* ms between two scans while the replicas catch up */
 #define RECONNECT 2000 /* ms that a replica may need to connect to a new timeline */
 
-/* Returns true once every change that was made before the call is published. File events do not report all
- * changes, so a switchover scans the whole tree. A restart or a failover does not wait for a full scan. */
+/* Scans until all changes that were made before the call are published, or until a limit is reached. Returns
+ * true if they are all published. File events do not report all changes, so a switchover begins with a scan
+ * of the whole tree. A restart or a failover does not wait for that scan. */
 static bool publish_all(struct lead *l)
 {
         struct mirror *m = l->m;
@@ -37,8 +38,9 @@ static bool publish_all(struct lead *l)
         return lead_unpublished(l) >= began;
 }
 
-/* Returns true while the primary should keep waiting. Every connected replica gets `settle_ms` to catch up. A
- * node that is named as the next primary gets as long as its transfer makes progress. */
+/* Returns true while the primary should keep waiting for the replicas. It waits up to `settle_ms` for the
+ * connected replicas to catch up. For the node that is named as the next primary, it waits as long as that
+ * node's transfer makes progress. */
 static bool keeps_waiting(const struct lead *l, const struct serve_settled *s, int64_t began)
 {
         int64_t now = mirror_now_ms(), timeout = atomic_load(&l->m->settle_ms);
@@ -71,5 +73,5 @@ void lead_finish(struct lead *l)
                                                .heir = complete && s.heir,
                                                .all = complete && s.all};
         if (!m->handover.heir)
-                lead_sync(l); /* This node has the only copy of the last changes. */
+                lead_sync(l); /* This node may have the only copy of the last changes. */
 }

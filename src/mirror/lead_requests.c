@@ -7,7 +7,8 @@
 
 #define DELETION_SCANS 3    /* scans after which a name that has disappeared is published as deleted (M6) */
 #define RETRY_MS       1000 /* minimum pause after a failed full scan */
-#define RETRY_SHARE    10   /* that pause as a multiple of the scan's duration, if that is longer */
+/* pause after a failed full scan as a multiple of the scan's duration; applies if longer than RETRY_MS */
+#define RETRY_SHARE 10
 
 static struct {
         pthread_mutex_t lock;

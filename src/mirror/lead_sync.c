@@ -3,7 +3,7 @@
 #include "mirror/lead.h"
 
 #define SYNC       30000 /* ms between two syncs of the file system */
-#define LAGGING    3000  /* ms between two syncs while all replicas lag by more than this */
+#define LAGGING    3000  /* replaces SYNC while every replica lags by more than this many ms */
 #define CHECKPOINT 1000  /* ms between two syncs of the manifest */
 
 static int record(struct lead *l, const char *name, uint64_t value)
@@ -34,7 +34,8 @@ void lead_sync_when_due(struct lead *l)
 
         if (unpublished != l->unpublished && record(l, "unpublished", unpublished) == 0)
                 l->unpublished = unpublished;
-        /* After a power failure, a lagging replica must not appear to be ahead of this node. */
+        /* Sync more often while the replicas lag. After a power failure, this node may be able to claim only
+         * the version of its last sync, and a lagging replica must not then appear to be ahead (M22). */
         bool lagging = unpublished || (shared && best.level_ms < now - LAGGING);
         if (now >= l->sync_at || (lagging && now >= l->synced_ms + LAGGING)) {
                 lead_sync(l);

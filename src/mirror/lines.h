@@ -18,9 +18,10 @@ struct stamp {
         uint64_t version;
 };
 
-/* The version of a file that a primary published and then stopped replicating (ITEM_LEFT). The file belongs
- * to that timeline only, and is older than anything that this primary later publishes under the name. No
- * other timeline contains it, because no other node has the file's later state. */
+/* A special version for a replica's copy of a file that the primary published and then stopped replicating
+ * (ITEM_LEFT), such as the disk image of a virtual machine that was started. The same primary may replace
+ * that copy like any older version. No other timeline's history includes this version, because only that
+ * primary has the file's later state. */
 #define STAMP_LEFT INT64_MAX
 
 #define LINES_MAX 64

@@ -69,8 +69,9 @@ enum content_read links_read_file(struct look *l, int fd, const char *dir, const
         } else {
                 item_done(&links.is);
                 r = content_of(l, fd, dir, name, st->st_ino, i, ret_ctime);
-                /* The other names have changed too (M5). Only the first name to be read marks them, once the
-                 * file has stopped changing. */
+                /* The file's other hard links have changed too, so mark those with outdated rows for the next
+                 * scan (M5). This happens only when the file has stopped changing, and only for the first
+                 * name that is read. */
                 if (r == CONTENT_READ && *ret_ctime != 0)
                         manifest_with_inode(l->manifest, st->st_ino, mark_stale, &links);
         }

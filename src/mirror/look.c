@@ -38,15 +38,15 @@ static bool is_old(const struct look *l, const struct row *r)
         return r->stamp.line != l->line;
 }
 
-/* Returns true if no scan of the current timeline wrote the row. Version 1 marks the rows that the timeline
- * found in the manifest. */
+/* Returns true if the row dates from before the current timeline. Rows that were in the manifest when the
+ * timeline began have an earlier timeline's stamp, or version 1. */
 static bool is_inherited(const struct look *l, const struct row *r)
 {
         return is_old(l, r) || r->stamp.version == 1;
 }
 
-/* Returns true if the file still begins with its recorded content. A log also grows while no primary is
- * scanning, and nothing is lost in that case. */
+/* Returns true if the file still begins with its recorded content, which is then not lost. For example, a log
+ * may have grown while no primary was scanning it. */
 static bool has_grown(struct look *l, const char *dir, const struct row *r)
 {
         int fd = tree_directory(l->tree, dir);
@@ -57,9 +57,9 @@ static bool has_grown(struct look *l, const char *dir, const struct row *r)
         return grown;
 }
 
-/* Records that a content has left its name. On the primary, the content is out of sight, because it may have
- * moved to a name that this scan has not seen yet (M6). A content that was lost is recorded as missing
- * (M9). */
+/* Records that the content of `r` is gone from its name. The primary lists the content as "out of sight",
+ * because it may have moved to a name that this scan has not seen yet (M6). The content counts as lost (M9)
+ * if this node is a replica, or a new primary whose first scan does not find an inherited content. */
 static void leave(struct look *l, const char *dir, const struct row *r)
 {
         struct content c = {.version = l->version, .born = is_old(l, r) ? 0 : r->born};
@@ -90,8 +90,8 @@ static void part(struct look *l, const char *dir, const struct row *r)
                 return;
         if (l->line)
                 names_part(l, dir, r);
-        /* A write through the removed name has also changed the other hard links, for which there is no file
-         * event. */
+        /* The file may have been written through this name before the name was removed. Its other hard links
+         * get no file event for that, so they must be scanned. */
         if (r->is.shared)
                 marks_add_inode(&l->parted, r->inode);
 }
@@ -317,8 +317,9 @@ static bool is_new_here(const struct row *old, const struct stat *st)
                (!old || old->is.kind != ITEM_DIRECTORY || old->missing || old->inode != st->st_ino);
 }
 
-/* Publishes the files of a newly created database directory as deleted before the directory is skipped.
- * Otherwise the replicas would keep the files that were published during its creation. */
+/* If a database directory has just been created, publishes the files in it as deleted and returns true.
+ * Otherwise the replicas would keep the files that were published before the directory was recognized as a
+ * database. */
 static bool take_back(struct look *l, const char *dir, const char *name, const struct row *old)
 {
         char path[ITEM_PATH];
@@ -363,8 +364,8 @@ static void review_attributes(struct look *l, int fd, const char *dir, const cha
                 change(l, dir, name, old, &is, st, old->ctime);
 }
 
-/* Keeps some properties on a replica as the primary has published them. For example, adding an entry changes
- * a directory's mtime. */
+/* Copies into a replica's scanned item `is` the published values of those properties that may differ locally
+ * without being a change. For example, adding an entry changes a directory's mtime. */
 static void keep_published(const struct item *published, struct item *is)
 {
         is->shared = published->shared;
@@ -401,7 +402,7 @@ static bool compare(struct look *l, int fd, const char *dir, const char *name, s
                 return false;
         }
         if (exclude_has(l->exclude, dir, name, S_ISDIR(st.st_mode))) {
-                if (old) /* The old entry had another type, which the pattern did not match. */
+                if (old) /* The row is for an entry of another type, which was not excluded and is gone. */
                         vanish(l, dir, old);
                 return false;
         }
@@ -416,8 +417,8 @@ static bool compare(struct look *l, int fd, const char *dir, const char *name, s
                 }
         }
         clock_gettime(CLOCK_MONOTONIC, &now);
-        /* Only the same inode may rest. Another file that was moved here must be read, because its content
-         * may exist nowhere else (M6). */
+        /* Skip a busy file during its rest period (busy.h), but only if it has the same inode. Another file
+         * that was moved here must be read, because its content may exist nowhere else (M6). */
         bool runs = old && old->is.kind == ITEM_LEFT && old->is.size == ITEM_LEFT_FILE;
         if (old && (old->is.kind == ITEM_FILE || runs) && old->inode == st.st_ino &&
             busy_rests(l->busy, dir, name, item_time(&now))) {
@@ -431,7 +432,9 @@ static bool compare(struct look *l, int fd, const char *dir, const char *name, s
         switch (see_screened(l, fd, dir, name, old, &st, &is, &ctime)) {
         case CONTENT_FOREIGN:
                 marks_add_name(&l->resting, dir, name);
-                break; /* Poll the image, because the event for its closing may carry another name. */
+                /* Scan the disk image periodically, because the event for its closing may name another hard
+                 * link. */
+                break;
         case CONTENT_READ: break;
         case CONTENT_ERROR: l->errors++; return false;
         case CONTENT_LATER: defer(l, dir, name, PENDING_AGAIN); __attribute__((fallthrough));
@@ -487,7 +490,7 @@ static void cannot_visit(struct look *l, const char *dir, int error)
         l->errors++;
 }
 
-/* Starts readahead before file `i` is read, in a directory that has no rows yet. */
+/* Starts readahead for the AHEAD files that follow file `i`. Used in a directory whose files are all new. */
 static void fetch(int fd, const struct listing *n, size_t i)
 {
         if (i == 0)
@@ -512,7 +515,7 @@ static void visit(struct look *l, const char *dir, bool all, struct marks *below
                 cannot_visit(l, dir, error);
                 return;
         }
-        /* The directory has become a database since this scan began. */
+        /* If the directory has become a database since this scan began, skip it and rescan its own entry. */
         if (dir[0] && foreign_is_database(fd, ".")) {
                 look_mark_directory(l, dir);
                 listing_free(&names);

@@ -23,24 +23,29 @@ struct look {
         const atomic_bool *stop; /* aborts the scan when set; may be NULL */
         uint64_t line;           /* the timeline in which versions are assigned; 0 on a replica */
         uint64_t version;        /* the newest version assigned */
-        bool inherits; /* inherited content that differs from the manifest is recorded as missing (M9) */
-        bool awaited;  /* the replicas or a request are waiting for this scan to end (M8) */
-        bool opening;  /* the first scan of a timeline is running */
+        /* first scan after a promotion: content that is in the manifest but not in the tree was lost, and is
+         * recorded as missing (M9) */
+        bool inherits;
+        bool awaited;         /* the replicas or a request are waiting for this scan to end (M8) */
+        bool opening;         /* the first scan of a timeline is running */
         bool needs_timeline;  /* a change is withheld until the next timeline begins (screen.h) */
         bool renamed;         /* a file was found under a new name (M26) */
-        bool postpones;       /* enables renames_postpone() */
+        bool postpones;       /* this scan postpones large renamed files (renames_postpone()) */
         struct marks again;   /* the paths that the next scan must examine */
         struct marks parted;  /* during a scan: the inodes that have lost one of several names */
         struct marks resting; /* the busy files, which are scanned again in a second */
 
         const struct exclude *exclude; /* may be NULL */
-        bool attributes_reviewed;      /* the primary need not check the attributes of unchanged files */
+        /* a full scan has checked the extended attributes of unchanged files, so later scans need not */
+        bool attributes_reviewed;
         struct busy *busy;
         struct snapshots *snapshots; /* NULL on a replica */
         struct pending
                 pending; /* on the primary: the files in `again` and `resting` that have unpublished changes */
         int64_t after_ms; /* the changes that this scan finds were made after this time */
-        int64_t young;    /* entries up to this many ns old belong to a database that appears next to them */
+        /* if all files in a database directory are at most this many ns old, it counts as just created
+         * (young.h) */
+        int64_t young;
 
         /* The scans add to these statistics, and the caller resets them. */
         uint64_t files, changes;

@@ -9,11 +9,12 @@ const char *look_skip_reason(const struct look *l, int fd, const char *dir, cons
                              const struct stat *st);
 /* Reports a skipped entry in the status and in the backlog. */
 void look_report_skipped(struct look *l, const char *dir, const char *name, const char *why);
-/* Returns true if the manifest records the directory as skipped. */
+/* Returns true if the manifest records the directory as not replicated (ITEM_LEFT). */
 bool look_is_skipped(const struct look *l, const char *dir);
-/* Returns true if the directory or one of its ancestors is skipped or excluded. `verified` is the last
- * directory of this scan for which the result was false, or "". Its ancestors are not examined again, because
- * that would take cubic time in a deep tree. */
+/* Returns true if the directory or one of its ancestors is skipped or excluded. `verified` is a cache that
+ * the caller initializes to "" for each scan. It holds the last directory for which the result was false.
+ * That directory's ancestors are not examined again, because repeating the checks would take cubic time in a
+ * deep tree. */
 bool look_is_in_skipped(struct look *l, const char *dir, char verified[static ITEM_PATH]);
-/* Makes the next scan compare the directory's own entry. */
+/* Makes the next scan examine the directory's own entry in its parent directory. */
 void look_mark_directory(struct look *l, const char *dir);

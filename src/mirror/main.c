@@ -44,7 +44,7 @@
 #define TRY_AGAIN     1000
 #define REBUILD_AGAIN 30000 /* minimum ms between two rebuilds of the manifest */
 #define SHIELD_AGAIN  10000 /* ms between checks that the tree is still read-only */
-#define WRITER_AGAIN  2000  /* that interval after an error, or while a local program is writing */
+#define WRITER_AGAIN  2000  /* replaces SHIELD_AGAIN after an error, or while a local program is writing */
 
 static struct {
         struct mirror m;
@@ -184,8 +184,8 @@ static bool open_tree_again(void)
         return true;
 }
 
-/* Expires the operator's decision that this node's files are authoritative. The decision applied to the files
- * at that time, not to later ones, which may become outdated themselves. */
+/* Cancels the operator's declaration that this node's files are authoritative, once the node has become the
+ * primary or has caught up with one. The declaration applied only to the files at that time. */
 static void forget_choice(void)
 {
         pthread_mutex_lock(&self.m.lock);
@@ -349,8 +349,8 @@ static bool is_as_wanted(void)
                                             (self.runs == MIRROR_LEAD || ip_equal(&owner, &self.m.owner)));
 }
 
-/* Restores the mark and the primary's work area, and returns false if the tree must be reopened. A replica
- * that has lost its work area reopens the tree, and the resulting scan finds the changes that it failed to
+/* Restores the tree's mark and, on the primary, its work area. Returns false if the tree must be reopened. A
+ * replica that has lost its work area does so, because the resulting scan finds the changes that it failed to
  * apply in the meantime. */
 static bool keep_tree(void)
 {
@@ -393,7 +393,8 @@ static void step(void)
         if (m->tree.root != -1 && !there) {
                 bool replaced = tree_is_replaced(&m->tree);
                 close_tree();
-                /* If the directory was replaced, files that the new one lacks were omitted on purpose. */
+                /* A disk that went away may return with files lost. A directory that was replaced lacks files
+                 * on purpose. */
                 if (!replaced)
                         account_away(m);
                 self.try_at = 0;

@@ -50,8 +50,8 @@ static const char own_tables[] =
 #define WANTED   "dir, name, " ITEM_COLUMNS ", line, version, born, first, part, state, place, replaced"
 #define REUSABLE "dir, name, hash, size, shared, deleted"
 
-/* On a conflict, the lists of missing contents keep the newer stamp. The lists 0 and 3 always take the new
- * values. */
+/* Decides what happens when a hash is already in a content list. CONTENT_LEFT (0) and CONTENT_NAMES (3)
+ * always take the new values. The other lists keep the values with the newer stamp. */
 #define OR_RENEW                                                                                             \
         "ON CONFLICT(list, hash) DO UPDATE SET version = excluded.version, born = excluded.born "            \
         "WHERE list IN (0, 3) OR (excluded.born, excluded.version) > (born, version)"
@@ -320,7 +320,7 @@ int manifest_create(struct manifest *m)
 
 void manifest_configure(void)
 {
-        /* Memory statistics take a global lock for each allocation. */
+        /* Turn off SQLite's memory statistics, which take a global lock for each allocation. */
         (void)sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0);
 }
 

@@ -20,7 +20,9 @@ struct row {
         uint64_t inode; /* the local inode number */
         int64_t ctime;  /* the ctime for which `is` is valid; 0 if the next scan must read the entry */
         struct stamp stamp;
-        /* versions in the stamp's timeline at which the content and the name appeared */
+        /* `born` is the version in which this content appeared, and `first` the one in which this name
+         * appeared. Both refer to the timeline in `stamp`, and are 0 if that was before the timeline
+         * began. */
         uint64_t born, first;
         bool missing; /* the last scan did not find the entry (M6) */
 };
@@ -93,10 +95,10 @@ typedef bool row_fn(void *user, const char *dir, const struct row *r); /* return
 void manifest_with_hash(struct manifest *m, const uint8_t hash[static MIRROR_HASH], row_fn *on_row,
                         void *user);
 void manifest_with_inode(struct manifest *m, uint64_t inode, row_fn *on_row, void *user);
-/* Calls `on_row` for one name that was recorded with this inode and ctime. */
+/* Calls `on_row` at most once, for a regular file that was recorded with this inode and ctime. */
 void manifest_with_state(struct manifest *m, uint64_t inode, int64_t ctime, row_fn *on_row, void *user);
-/* Calls `on_row` for each name of the hard-linked file `is` that has the same content, owner, mode and
- * mtime. */
+/* Calls `on_row` for each name of the hard-linked file `is` that has the same content, owner, mode, mtime and
+ * extended attributes. */
 void manifest_with_links(struct manifest *m, const struct item *is, row_fn *on_row, void *user);
 uint64_t manifest_count_links(struct manifest *m, uint64_t inode, uint64_t shared);
 /* Records a change of the file under all of its names. Their stamps and `shared` values stay unchanged. */
@@ -104,13 +106,14 @@ void manifest_change_links(struct manifest *m, uint64_t inode, const struct item
 /* Gets the path of another name of the file. Returns false if the manifest has none. */
 bool manifest_other_name(struct manifest *m, uint64_t inode, const char *dir, const char *name,
                          char path[static ITEM_PATH]);
-/* Returns true if the inode is the disk image of a running virtual machine under another name. */
+/* Returns true if the manifest lists this inode, under a name other than `dir`/`name`, as the disk image of a
+ * running virtual machine. */
 bool manifest_is_run(struct manifest *m, uint64_t inode, const char *dir, const char *name);
 /* Calls `on_row` for each disk image of a virtual machine that runs on this node or on the primary
  * (ITEM_LEFT_FILE). */
 void manifest_run(struct manifest *m, row_fn *on_row, void *user);
-/* Calls `on_row` for each entry that changed in the timeline of `after` after its version, including deleted
- * entries. */
+/* Calls `on_row` for each entry of the timeline `after.line` whose version is higher than `after.version`,
+ * including deleted entries. */
 void manifest_changes(struct manifest *m, struct stamp after, row_fn *on_row, void *user);
 void manifest_all(struct manifest *m, row_fn *on_row, void *user);
 /* Calls `on_item` once for each combination of user, group and ACLs. The other members of the item are
@@ -121,10 +124,11 @@ uint64_t manifest_count_files(struct manifest *m);
 
 /* Gives the stamp `s` to every entry whose stamp the history `l` does not contain. */
 void manifest_restamp(struct manifest *m, const struct lines *l, struct stamp s);
-/* Moves the STAMP_LEFT entries of timeline `from` to timeline `to`, which the same primary has begun as its
- * continuation. */
+/* Moves the entries with the version STAMP_LEFT from the timeline `from` to the timeline `to`. Used when the
+ * same primary has begun a new timeline after a restart. */
 void manifest_leave_on(struct manifest *m, uint64_t from, uint64_t to);
-/* Makes the next scan reread the entries that changed in the timeline of `after` after its version. */
+/* Makes the next scan reread the entries of the timeline `after.line` whose version is higher than
+ * `after.version`. */
 void manifest_doubt(struct manifest *m, struct stamp after);
 /* Removes the rows of deleted entries, except those of the timeline `line`. */
 void manifest_forget_gone(struct manifest *m, uint64_t line);
@@ -132,18 +136,19 @@ void manifest_forget_gone(struct manifest *m, uint64_t line);
  * version that was removed, or 0. */
 uint64_t manifest_prune(struct manifest *m, uint64_t line, unsigned keep);
 
-/* The manifest keeps these lists of hashes:
+/* The manifest keeps these lists of hashes, whose entries are struct content:
  *
- * CONTENT_LEFT has the contents that are out of sight on the primary (M6). `version` says since when, and
+ * CONTENT_LEFT has the contents that are "out of sight": they have vanished from their names, and the primary
+ * does not know yet whether they were moved or deleted (M6). `version` says when the content vanished, and
  * `born` is as in struct row.
  *
- * CONTENT_LACKED has the contents that this node should have but is missing (M9). CONTENT_WANTING has those
- * that a replica's primary is missing. Both lists also hold path hashes (hash_path()), with the stamp of the
- * newest content that is missing at that path; `born` is then the timeline. A missing content has replaced
- * nothing, so a node that has an older version of that path keeps it.
+ * CONTENT_LACKED has the contents that this node should have but has lost, for example in a power failure
+ * (M9). On a replica, CONTENT_WANTING is a copy of the primary's CONTENT_LACKED. Both lists also hold the
+ * hashes of the affected paths (hash_path()). For a path, `born` and `version` are the timeline and version
+ * of the newest lost content. A node that has an older version of that path must keep it.
  *
  * CONTENT_NAMES has the path hashes of files that have lost their name and have not been found under another
- * one yet. It covers this node's current and previous run as primary. `born` is the inode, and `version` says
+ * one yet. It covers this node's current and previous run as primary. `born` is the inode. `version` says
  * when the name was lost, or is 0 if that was before the end of this run's first scan.
  *
  * CONTENT_REPLACING has the contents that replaced a shorter file instead of being appended to it (M25). */
@@ -165,8 +170,9 @@ bool manifest_content_get(struct manifest *m, enum content_list list, const uint
 /* Ages CONTENT_NAMES when a new run as primary begins. The names from the previous run stay for one more run,
  * and older names are removed. */
 void manifest_names_age(struct manifest *m);
-/* Adds all former names of the file with this name and inode to CONTENT_LACKED. They are taken from
- * CONTENT_NAMES and from the recorded renames, including those of former primaries. */
+/* Adds the hashes of all former paths of a lost file to CONTENT_LACKED, with the stamp `s`. `name` is the
+ * hash of the file's current path. The former paths come from CONTENT_NAMES and from the recorded renames,
+ * including those of former primaries. */
 void manifest_lack_names(struct manifest *m, const uint8_t name[static MIRROR_HASH], uint64_t inode,
                          struct stamp s);
 /* Removes the contents that exist in the tree from CONTENT_LACKED. */
@@ -179,17 +185,19 @@ struct former {
         struct stamp stamp;
 };
 void manifest_former_put(struct manifest *m, const struct former *f);
-/* Turns each CONTENT_NAMES entry of the inode into a rename to `f->name`, and removes those entries. */
+/* Records that the file `inode` has reappeared at `f->name`. Each name that CONTENT_NAMES lists for this
+ * inode becomes a rename to `f->name`, and is removed from that list. */
 void manifest_former_follow(struct manifest *m, const struct former *f, uint64_t inode);
 typedef bool former_fn(void *user, const struct former *f);
-/* Calls `on_former` for the renames in the timeline of `after` after its version. If `after` is {0}, reports
- * the newest renames of all timelines. */
+/* Calls `on_former` for each rename in the timeline `after.line` whose version is higher than
+ * `after.version`. If `after` is {0}, reports the newest renames of all timelines. */
 void manifest_former(struct manifest *m, struct stamp after, former_fn *on_former, void *user);
 /* Removes the oldest renames if there are too many. */
 void manifest_former_prune(struct manifest *m);
 
-/* A replaced file that is held back until the primary has nothing out of sight up to the version `until`
- * (M14). `number` is the file's name in the work area. */
+/* A held-back file: a file that a replica has replaced or removed but keeps for now, because the primary may
+ * only have moved it (M14). The file is released once the primary has accounted for all files that vanished
+ * up to the version `until`. `number` is the file's name in the work area. */
 struct held {
         uint64_t number, until;
         char path[ITEM_PATH];
@@ -229,8 +237,8 @@ void wanted_clear(struct manifest *m);
 void wanted_put(struct manifest *m, const struct wanted *w);
 void wanted_reorder(struct manifest *m, const char *dir, const char *name, int64_t order);
 void wanted_drop(struct manifest *m, const char *dir, const char *name);
-/* Adds a deletion for each local entry that is not wanted. To be called after the primary has sent its full
- * listing. */
+/* Adds a deletion for each local entry that is not in the list of wanted entries. To be called after the
+ * primary has sent its full listing, which then has every entry that should exist. */
 void wanted_complete(struct manifest *m, struct stamp s);
 uint64_t wanted_count(struct manifest *m);
 /* Returns true if the primary has published the deletion of this name. Deletions that wanted_complete() has
@@ -238,7 +246,8 @@ uint64_t wanted_count(struct manifest *m);
 bool wanted_is_gone(struct manifest *m, const char *dir, const char *name);
 /* Returns true if the name is to be removed, including by wanted_complete(). */
 bool wanted_is_removed(struct manifest *m, const char *dir, const char *name);
-/* Each entry is tried once per batch (M16). wanted_begin() resets all entries to WANTED_WAITS. */
+/* A batch makes only one attempt to apply each entry (M16). wanted_begin() resets all entries to
+ * WANTED_WAITS. */
 enum wanted_state { WANTED_WAITS, WANTED_TRIED };
 void wanted_begin(struct manifest *m);
 void wanted_set(struct manifest *m, const char *dir, const char *name, enum wanted_state state);
@@ -248,13 +257,15 @@ typedef bool wanted_fn(void *user, const struct wanted *w); /* returns false to 
 void wanted_each(struct manifest *m, enum wanted_part part, enum wanted_state state, wanted_fn *on_wanted,
                  void *user);
 
-/* A file in the tree that can be reused for another name, because its content is leaving its name or the file
- * gains hard links (M26). */
+/* A file in the tree that a replica can hard-link to a new name instead of copying it (M26). Either the batch
+ * deletes or replaces the file's current name, or the file has gained hard links on the primary. */
 struct reusable {
         char dir[ITEM_PATH], name[ITEM_NAME];
         uint8_t hash[MIRROR_HASH];
         uint64_t size;
-        uint64_t shared; /* the `shared` value that the file gets; 0 if its content is leaving the name */
+        /* the new value of the item's `shared` if the file gains hard links; 0 if its name is deleted or
+         * replaced */
+        uint64_t shared;
         bool deleted;
 };
 /* Builds the list of reusable files from the current wanted entries. The following functions search that
@@ -262,7 +273,7 @@ struct reusable {
 void reusable_list(struct manifest *m);
 /* Finds a file with the content of `is`, preferably with the same mtime. */
 bool reusable_find(struct manifest *m, const struct item *is, struct reusable *ret_file);
-/* Finds the largest file of at least `least` and fewer than `than` bytes whose name is deleted or gets a
- * smaller file. */
+/* Finds the largest reusable file that has at least `least` and fewer than `than` bytes. Only files whose
+ * name is deleted or is replaced by a smaller file are considered, as when a log is rotated. */
 bool reusable_find_shorter(struct manifest *m, uint64_t least, uint64_t than, struct reusable *ret_file);
 void reusable_drop(struct manifest *m, const char *dir, const char *name);

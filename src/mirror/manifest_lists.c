@@ -87,7 +87,7 @@ void manifest_former_follow(struct manifest *m, const struct former *f, uint64_t
                 return;
         run(m, ask(m, FORMER_FOLLOW, "hiii", f->name, (int64_t)f->stamp.line, (int64_t)f->stamp.version,
                    (int64_t)inode));
-        /* Otherwise the next file with this inode number would inherit the names, too. */
+        /* Remove the inode's old names; otherwise the next file with this inode number would inherit them. */
         run(m, ask(m, FORMER_FOLLOWED, "i", (int64_t)inode));
 }
 

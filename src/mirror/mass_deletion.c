@@ -1,8 +1,9 @@
 /* Implements the thresholds for the problem mirror-mass-deletion, which a replica raises. */
 #include "mirror/mass_deletion.h"
 
-/* The limits are chosen so that removing one of several releases of an application, or the turnover of a
- * session directory, stays below them. */
+/* Returns true if the loss of `lost` out of `peak` files is a mass deletion. The limits are high enough to
+ * ignore routine deletions, such as removing one of several releases of an application, or expiring the files
+ * in a session directory. */
 static bool is_large(uint64_t lost, uint64_t peak)
 {
         return lost >= 100000 || (lost >= 50 && 3 * lost > peak) || (lost >= 10 && 10 * lost >= 9 * peak);

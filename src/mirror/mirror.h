@@ -26,7 +26,9 @@
 struct mirror_is {
         struct stamp reach; /* the replication position; {0} before the initial synchronization is complete */
         uint64_t unfinished; /* published entries that this replica has not applied */
-        int64_t level_ms; /* the replica has every change made up to this time; 0 if never since the start */
+        /* the replica has every change made up to this time; 0 if it has not caught up since the process
+         * started */
+        int64_t level_ms;
         int64_t received_ms; /* the replica has every change published up to this time */
         int64_t heard_ms;    /* when the last message from the primary arrived; set by mirror_set() */
         uint64_t files;
@@ -39,7 +41,8 @@ struct mirror_is {
 struct mirror {
         char node[64], epoch[24]; /* this node's name, and the primary's epoch */
         struct ip owner;          /* the primary's address; family 0 if there is none */
-        /* on a receiver, the number of `nodes`, one of which is the primary; 0 on a node */
+        /* On a receiver (a replica outside the cluster), the number of addresses in `nodes`, one of which is
+         * the primary's. 0 on a cluster node. */
         size_t node_count;
         struct ip nodes[MIRROR_ASKED];
         uint16_t port;
@@ -62,8 +65,8 @@ struct mirror {
         struct on_change *on_change;
         bool looked; /* the whole tree has been scanned since it was opened */
         _Atomic uint64_t
-                /* the newest timeline that this node began; 0 if none, or if it has replicated another
-                 * since */
+                /* the timeline that this node last began as primary; 0 if there is none, or if the node has
+                 * since replicated from another primary */
                 opened;
 
         atomic_bool stop;                /* the role must end as soon as possible */
@@ -96,38 +99,45 @@ void mirror_say(struct mirror *m, const char *format, ...) __attribute__((format
 void mirror_set(struct mirror *m, const struct mirror_is *is);
 
 /* --- account.c: the tree's history. Unless noted, each function runs its own transaction. --- */
-/* Sets up the content hash that all nodes share. A different `seed` resets the manifest, and NULL uses the
- * stored seed. Returns false if no hash is available. */
+/* Sets up `m->hash` with the hash seed, which all nodes share. If `seed` is NULL, the seed in the manifest is
+ * used. A seed that differs from the stored one resets the manifest. Returns false if no hash is
+ * available. */
 bool account_seed(struct mirror *m, const uint8_t *seed);
 /* After a reboot, verifies on disk the files that this node published as primary after its last sync (M22).
  * Requires `m->hash`. */
 struct mirror_reboot account_verify(struct mirror *m);
-/* Returns the tree's position, including the result of an earlier run as primary. */
+/* Returns the tree's replication position. If this node was last the primary, the position includes the
+ * changes of that run. */
 struct stamp account_reach(struct mirror *m);
 /* Adds an earlier run as primary to the tree's history, and returns the history (M7, M9). Waits for a sync of
  * the file system. */
 void account_settle(struct mirror *m, struct lines *ret_mine);
-/* Records that the tree is unavailable. Its disk may come back without unsynced data, and those losses must
- * not count as changes by the primary (M9). */
+/* Records that the tree is unavailable, for example because its disk is not mounted. The disk may come back
+ * without its unsynced data. The next scan must then treat absent files as lost, not as deleted by an
+ * application (M9). */
 void account_away(struct mirror *m);
 /* Empties a damaged manifest, so that the next scan fills it again. The position is kept if it is readable.
  * Returns 0 or a negative errno. */
 int account_rebuild(struct mirror *m);
-/* Returns true if the entries have been rebuilt, and have since been neither published nor compared with the
- * primary's. */
+/* Returns true if the manifest's entries have been rebuilt or a path has stopped being excluded (M29), and
+ * the node has since then neither published its entries as the primary nor compared them with a primary's
+ * entries. */
 bool account_is_rebuilt(struct mirror *m);
-/* Clears the history after a rebuild (M28). Must be called in the transaction that ends a primary's first
- * scan. Rebuilt entries do not show what the disk has lost, so the timeline contains no earlier one, and the
- * replicas quarantine every file that differs. */
+/* If the manifest was rebuilt, clears the tree's history and `*past` (M28). Rebuilt entries do not show which
+ * files the disk has lost, so the primary cannot claim to have the changes of earlier timelines. The replicas
+ * then quarantine every file that differs. Must be called in the transaction that ends a primary's first
+ * scan. */
 void account_publish_rebuilt(struct mirror *m, struct lines *past);
 /* Records that this replica has compared all entries with the primary's. */
 void account_compared(struct mirror *m);
-/* Begins a new timeline, with a higher number than `heard`. If only this process has restarted within the
- * same epoch, `*ret_before` is the timeline that the new one continues; otherwise it is 0. Returns 0 or a
- * negative errno. */
+/* Begins a new timeline when this node starts as the primary. Its number, `*ret_line`, is higher than
+ * `heard`, the newest timeline that another node has reported. `*ret_past` receives the tree's history. If
+ * only this process has restarted within the same epoch, `*ret_before` is the timeline that the new one
+ * continues; otherwise it is 0. Returns 0 or a negative errno. */
 int account_open(struct mirror *m, uint64_t heard, uint64_t *ret_line, struct lines *ret_past,
                  uint64_t *ret_before);
 
-/* The main functions of the two roles (lead.h, follow.h). Both return when `stop` is set. */
+/* The main functions of the two roles (lead.h, follow.h). Both return when `stop` is set. lead_run() also
+ * returns after the orderly shutdown that `finish` requests. */
 void lead_run(struct mirror *m);
 void follow_run(struct mirror *m);

@@ -32,8 +32,9 @@ void names_arrive(struct look *l, const char *dir, const struct row *r)
                 manifest_former_follow(l->manifest, &f, r->inode);
 }
 
-/* The scan may already have seen the file under its new name. Recording one other name suffices, because a
- * file is lost under all of its names at once. */
+/* If the manifest already has the file under another name, this records a rename to that name. One other name
+ * suffices, because a content is lost under all of its names at once. Otherwise the old name is remembered
+ * until names_arrive() finds the file. */
 void names_part(struct look *l, const char *dir, const struct row *r)
 {
         struct content c = {.version = l->version, .born = r->inode};

@@ -12,7 +12,7 @@
 
 #define IDENTITY 96
 #define REMOVAL_MS                                                                                           \
-        300 /* time for a recursive removal to finish; it would fail if the directories reappeared earlier */
+        300 /* Delay before the work area is recreated. A recursive removal that is still running would fail if the directories reappeared. */
 
 /* Formats the root's file system ID, inode and creation time. The result is "" if the file system does not
  * record creation times. */

@@ -10,8 +10,9 @@ struct own_state {
         int64_t work_missed_ms; /* when the work area was first found incomplete; 0 while it is complete */
 };
 
-/* Returns true if the tree, whose mark is `found`, is the one that was given the mark `known`. A missing mark
- * is restored if the directory is provably the same. Must be called outside of a transaction. */
+/* Returns true if the open tree is the directory that was mirrored before. `found` is the mark on the tree,
+ * and `known` is the mark that the manifest has recorded. A missing mark is restored if the directory's file
+ * system, inode and creation time are unchanged. Must be called outside of a transaction. */
 bool own_state_recognize(struct own_state *s, const struct tree *t, struct manifest *m, const char *found,
                          const char *known);
 /* Restores the mark if it was removed or changed. This is always safe, because an open directory cannot have

@@ -106,8 +106,9 @@ struct sender {
         struct wire *wire;
 };
 
-/* Sends the name of an ID if it has changed. A replica that translates IDs is also sent a new ID that has no
- * name, so that it can distinguish that ID from a translated one. */
+/* Sends the name of an ID if it differs from the name last sent. If the replica translates IDs, a new ID is
+ * sent even if it has no name. The replica can then tell that ID from a local ID that results from a
+ * translation. */
 static void send_name(struct owners *o, struct wire *w, struct owner *owner, bool is_new)
 {
         struct identity now = {.is_group = owner->primary.is_group, .id = owner->primary.id};
@@ -122,7 +123,8 @@ static void send_name(struct owners *o, struct wire *w, struct owner *owner, boo
         say_owner(w, &now);
 }
 
-/* Beyond IDENTITY_MAX, only the IDs that need a translation are remembered. */
+/* Returns true if the ID should be added to the table. Once the table has IDENTITY_MAX IDs, an ID is added
+ * only if it has a name and the replica translates IDs. */
 static bool is_worth_adding(struct owners *o, struct identity *i)
 {
         if (!o->first || o->first->number < IDENTITY_MAX)
@@ -251,7 +253,8 @@ int owners_find_origin(struct owners *o, struct identity *i)
                 text_copy(i->name, sizeof(i->name), origin->primary.name);
                 return 0;
         }
-        /* The files might still have an earlier translation, or the primary has no other file with that ID. */
+        /* Fall back to the local name of the ID. Either the primary has sent no name for it, or the local
+         * files may still have the IDs of an earlier translation. */
         o->slow = identity_find_name(i, !o->slow) == IDENTITY_PENDING;
         return o->slow ? -EAGAIN : origin && strcmp(origin->primary.name, i->name) != 0 ? -ENOTUNIQ : 0;
 }

@@ -42,8 +42,9 @@ void owners_begin(struct owners *o, struct manifest *m, bool by_name);
 /* Processes a SAY_OWNER message. */
 void owners_hear(struct owners *o, struct reader *r);
 void owners_translate(const struct owners *o, struct item *is);
-/* Sets the name that the primary has for the local ID of `i`, or "" if it has none. Returns 0, -ENOTUNIQ if
- * the ID can stand for several of the primary's IDs, or -EAGAIN if the name service does not answer. */
+/* Looks up the name that the primary uses for the local ID `i->id`, and stores it in `i->name`; the name is
+ * "" if there is none. Returns 0, -ENOTUNIQ if the ID can stand for several of the primary's IDs, or -EAGAIN
+ * if the name service does not answer. */
 int owners_find_origin(struct owners *o, struct identity *i);
 /* Checks that restoring the item cannot give it to the wrong user or group. Returns 0, -EAGAIN if the name
  * service does not answer, or -ESRCH with the reason in `why`. */

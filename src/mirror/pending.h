@@ -24,7 +24,8 @@ struct pending {
         struct pending_file *bucket[PENDING_BUCKETS];
 };
 
-/* Adds a file. A file that is already listed keeps its time. Returns false if out of memory. */
+/* Adds a file. A file that is already listed keeps its original `since_ms`. Returns false if out of
+ * memory. */
 bool pending_add(struct pending *p, const char *dir, const char *name, enum pending_kind kind,
                  int64_t since_ms);
 void pending_remove(struct pending *p, const char *dir, const char *name);

@@ -16,7 +16,7 @@
 /* time without an announcement after which another file may be prefetched instead */
 #define REPLACEABLE_MS 1000
 #define EXPIRED_MS                                                                                           \
-        30000 /* time after which the data is dropped; long, because a renamed file is hashed before it is published */
+        30000 /* Time without an announcement after which the data is dropped. This is long, because the primary must hash the finished file before it publishes it, perhaps under a new name. */
 
 static void drop_data(struct prefetch *p)
 {
@@ -79,8 +79,8 @@ static bool has_room(const struct follow *f)
                (uint64_t)fs.f_bavail * fs.f_frsize / 2 >= f->prefetch.upload.file.size;
 }
 
-/* Appends the bytes up to `end`. Fails if some of them do not arrive: the file then has a hole, and a hole is
- * often filled later. */
+/* Fetches the bytes up to `end`, and appends them to `fd`. Returns -ESTALE if the primary skips some of them.
+ * The file then has a hole, which its writer is likely to fill later, so the data would be useless. */
 static int fetch(struct follow *f, int fd, uint64_t end)
 {
         struct prefetch *p = &f->prefetch;
@@ -157,7 +157,8 @@ int prefetch_take(void *user, const struct wanted *w, uint64_t *ret_size)
 {
         struct follow *f = user;
         struct prefetch *p = &f->prefetch;
-        /* Many programs write a file under a temporary name. */
+        /* Many programs write a file under a temporary name and then rename it. Try the data for a different
+         * name too, if the primary has stopped announcing the prefetched file and the sizes are similar. */
         bool renamed = !p->announced && p->size >= w->is.size / 2;
 
         if (p->size == 0 || p->size > w->is.size || !(renamed || has_name(p, w->dir, w->name)))

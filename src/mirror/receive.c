@@ -90,7 +90,8 @@ static void give_orders(struct keeper *k)
         struct mirror_settings s = {.port = t->port, .options = t->options};
         struct mirror_want w = {.goal = MIRROR_FOLLOW, .order = 1};
 
-        /* This only goes into the tree's mark; the real cluster name is part of the mirror's name. */
+        /* The cluster name is used only in the tree's identifying mark (M1), so a placeholder suffices. The
+         * real cluster name is part of the mirror's name. */
         text_copy(s.cluster, sizeof(s.cluster), "-");
         text_copy(s.node, sizeof(s.node), self.file.receiver);
         text_copy(s.path, sizeof(s.path), t->path);

@@ -48,7 +48,8 @@ static void take_owners(struct tree *t, const struct entry *e, struct receive_tr
         }
 }
 
-/* Returns the setting of a node's mirror section that has this name in a receiver's file, or NULL. */
+/* Returns the definition of the cluster's `mirror` setting that is called `name` in a receiver's file.
+ * Returns NULL if there is none. */
 static const struct word *find_option(const char *name)
 {
         const struct word *w;

@@ -46,7 +46,9 @@ void renames_arrive(struct look *l, struct row *r)
                 return;
         bool same = item_same_content(&f.row.is, &r->is);
         l->renamed |= same || f.row.is.size >= COPY_LARGE / 2;
-        if (same) /* The content is not new, so it is not sent inline with the entry. */
+        /* Keep the content's earlier `born`, so that it does not count as new and is not sent inline
+         * again. */
+        if (same)
                 r->born = f.row.stamp.line == l->line && f.row.born < r->born ? f.row.born : 0;
 }
 

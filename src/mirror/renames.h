@@ -7,11 +7,12 @@
 /* Returns true if a large file with a new name must be postponed, because this scan cannot publish the
  * deletion of its old name. */
 bool renames_postpone(struct look *l, const char *dir, const char *name, const struct stat *st);
-/* Checks whether the file of `r`, which is new at its name, was renamed. To be called before `r` is
- * recorded. */
+/* Checks whether the file of `r`, which has just appeared at its name, is in the manifest under another name.
+ * If so, may set `l->renamed` and lower `r->born`. To be called before `r` is recorded. */
 void renames_arrive(struct look *l, struct row *r);
-/* Updates CONTENT_REPLACING when the content of `old` leaves its name. `new` is the replacement, or NULL. */
+/* Updates the list CONTENT_REPLACING, which renames_has_replaced() consults, when the content of `old` is
+ * replaced or deleted. `new` is the replacement, or NULL for a deletion. */
 void renames_replace(struct look *l, const struct row *old, const struct row *new);
-/* Returns true if the file has replaced a shorter one. A replica must then replace it atomically, even if it
- * begins with the old content. */
+/* Returns true if the file is a new inode that has replaced a shorter file. A replica must then replace its
+ * file atomically instead of appending to it, even if the new file begins with the old content. */
 bool renames_has_replaced(struct manifest *m, const struct row *r);

@@ -14,7 +14,7 @@
 #define BATCH_BYTES   (64 << 20)
 #define POLL_US       20000
 #define TAKEN_WITHIN  30000  /* ms that a batch waits for the role's thread */
-#define PUBLISH_EVERY 300000 /* minimum ms between two timelines that automatic repairs begin */
+#define PUBLISH_EVERY 300000 /* minimum ms between two automatic repairs that need a new timeline */
 #define IN_FLIGHT     5000   /* ms that a comparison waits for files that are being transferred */
 
 enum action { ACTION_NONE, ACTION_RESTORE, ACTION_PUBLISH };
@@ -32,7 +32,8 @@ static struct {
         _Atomic int64_t publish_at;
         _Atomic(struct batch *) batch; /* the submitted batch, until the role's thread takes it */
         atomic_bool done;
-        /* tickets requested and completed, and the result of the last comparison */
+        /* the ticket of the last requested and of the last completed comparison, and the number of entries
+         * that the latter could not bring up to date */
         _Atomic uint64_t requested, compared, missing;
 } shared = {.submitter = PTHREAD_MUTEX_INITIALIZER};
 
@@ -80,8 +81,9 @@ static bool submit(struct checker *c, struct batch *b)
         return taken;
 }
 
-/* Submits all files that need the action `b->action`. A new timeline is expensive, so all files to be
- * published form one batch. */
+/* Submits the damaged files below `path` that need the action `b->action`. Files to be restored are submitted
+ * in several batches. Files to be republished form a single batch, because each such batch begins a new
+ * timeline, which is expensive. */
 static void run_action(struct checker *c, struct batch *b, const struct request_node *node, const char *path,
                        bool requested)
 {

@@ -16,7 +16,7 @@
  * the list. Unless `requested` is set, only the entries marked as automatic are tried. */
 void repair_files(struct checker *c, const char *path, bool requested);
 /* Requests a full scan of the tree and, on a replica, a comparison of all entries with the primary's. Returns
- * a ticket. */
+ * a ticket number for repair_has_compared(). */
 uint64_t repair_request_comparison(void);
 /* Returns true if the comparison with this ticket has ended. `*ret_missing` is the number of entries that the
  * replica could not bring up to date. */
@@ -39,9 +39,9 @@ int repair_on_replica(struct follow *f);
 int repair_create_replacement(const struct tree *t, const struct damage *d);
 int repair_open_replacement(const struct tree *t, const struct damage *d);
 void repair_drop_replacement(const struct tree *t, uint64_t inode);
-/* Gives all names of the damaged file to the replacement, which is open as `fd`. The primary passes `rescan`,
- * which receives those names; a replica passes NULL. Returns NULL on success, or the reason for the
- * failure. */
+/* Puts the replacement, which is open as `fd`, in place of the damaged file under each of that file's names.
+ * On the primary, the names are added to `rescan` for the next scan; a replica passes NULL. Returns NULL on
+ * success, or the reason for the failure. */
 const char *repair_place(struct copy *c, const struct damage *d, int fd, struct marks *rescan);
 /* Makes the next timeline publish the file's current content, and the replicas quarantine their versions.
  * Must be called in a transaction. */

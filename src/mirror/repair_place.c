@@ -169,8 +169,9 @@ static int replace_names(struct copy *c, const struct damage *d, const struct ma
         return error;
 }
 
-/* Returns true if all names still refer to the recorded inode. A directory may have been replaced since the
- * last scan, which leaves no trace on the files that were in it. */
+/* Returns true if all names still refer to the recorded inode. Checking the file's ctime is not enough: a
+ * directory above one of the names may have been replaced since the last scan, which does not change the
+ * file. */
 static bool has_all_names(const struct copy *c, const struct marks *names)
 {
         bool has = true;
@@ -222,7 +223,9 @@ void repair_republish(struct look *l, const struct damage *d)
                 if (!manifest_get(l->manifest, names.dir[i], marks_name(names.dir[i]), &r))
                         continue;
                 manifest_found(l->manifest, names.dir[i], r.name, r.inode, 0);
-                r.stamp.version++; /* Replicas keep the versions that are older than this stamp. */
+                /* Replicas keep versions that are older than this stamp, so add 1 to include the published
+                 * version. */
+                r.stamp.version++;
                 names_lack(l, names.dir[i], &r);
                 row_done(&r);
         }

@@ -16,6 +16,7 @@
 #define BATCH_BYTES 8000 /* maximum total size of the IDs in one request; they may grow fourfold as JSON */
 #define ID_OVERHEAD 8
 
+/* A deleted entry that one node keeps and that might be restored. */
 struct candidate {
         char *id;
         const char *path; /* points into `id` */
@@ -76,8 +77,8 @@ static bool add_candidate(struct restore *s, size_t node, const json_t *row)
         return copy != NULL;
 }
 
-/* Collects one node's candidates. If the node does not answer, the other nodes' files are still restored, but
- * the operation fails. */
+/* Asks one node for the deleted entries that it keeps, and adds them to `s->candidate`. If the node does not
+ * answer, the other nodes' files are still restored, but the operation reports a failure. */
 static void ask_node(struct restore *s, size_t node)
 {
         struct mirror_request *r = s->request;
@@ -113,8 +114,9 @@ static int compare_candidates(const void *a, const void *b)
                                               : strcmp(y->id, x->id);
 }
 
-/* Keeps one candidate for each path. Between nodes, the mtime decides, because a node that was offline
- * deletes its outdated version later than the others. */
+/* Chooses which version of each path to restore. Of one node's versions, the one that was deleted last wins.
+ * Between nodes, the newest mtime wins. The deletion time would mislead there, because a node that was
+ * offline deletes its outdated version later than the others. */
 static void choose(struct restore *s)
 {
         size_t kept = 0, node = 0;
@@ -269,7 +271,8 @@ static bool may_continue(struct restore *s)
         return !request_is_cancelled(s->request);
 }
 
-/* Fetches consecutive candidates of one node, starting at `first`. Returns the index after the last one. */
+/* Restores `s->candidate[first]` and some of the following entries of the same node with one request. Returns
+ * the index after the last entry that was requested. */
 static size_t fetch_batch(struct restore *s, size_t first)
 {
         struct candidate *c = s->candidate;

@@ -184,8 +184,9 @@ int restore_receive(struct mirror *m, const struct tree *tree, struct wire *call
         return error;
 }
 
-/* Links the restored file after verifying its identity. The owner of the first directory could have replaced
- * the file, and might have no access to the second directory. */
+/* Creates a hard link to the restored file, after checking that `from_name` still refers to it. Otherwise the
+ * owner of the source directory could substitute another file, and so get it into a directory to which that
+ * user has no access. */
 static int link_restored(int from, const char *from_name, const struct restored_file *file, int at,
                          const char *name)
 {

@@ -21,7 +21,8 @@ enum say {
         SAY_ASK,       /* replica: its progress, and a request for the changes after a version */
         /* primary: one entry of the manifest */
         SAY_ENTRY,
-        SAY_LEFT, /* primary: a content that is out of sight, and the version in which it appeared */
+        /* primary: a content that has vanished from its name (M6), and the version in which it appeared */
+        SAY_LEFT,
         SAY_TOLD, /* primary: end of the reply to SAY_ASK; see struct say_told */
         SAY_GET,  /* replica: request for a file, up to a given size */
         /* primary: file data with its offset */
@@ -45,8 +46,9 @@ enum say {
 #define SAY_SMALL   32768 /* maximum size of a file that is sent inline */
 
 /* Bits of say_hello.features. Earlier releases send none. */
-#define SAY_KNOWS_OWNERS   1U
-#define SAY_MAPS_OWNERS    2U /* the names must precede the entries that use them */
+#define SAY_KNOWS_OWNERS 1U
+/* the replica translates user and group IDs, so SAY_OWNER must precede the entries that use an ID */
+#define SAY_MAPS_OWNERS    2U
 #define SAY_TAKES_SECURITY 4U /* entries may have security attributes */
 #define SAY_TAKES_LARGE    8U /* SAY_BYTES may be a large message (wire.h) */
 #define SAY_PREFETCHES     16U
@@ -76,7 +78,8 @@ struct say_ask {
         uint32_t along;      /* maximum total bytes of inline content in the reply */
 };
 struct say_told {
-        /* all changes up to `version` have been sent; no content is out of sight up to `sight` */
+        /* All changes up to `version` have been sent. For each file that vanished up to the version `sight`,
+         * the primary knows whether it was moved or deleted (M6). */
         uint64_t version, sight;
         /* the reply was a full listing */
         bool all;
@@ -103,7 +106,8 @@ void say_former(struct wire *w, const struct former *f);
 void say_owner(struct wire *w, const struct identity *i);
 void say_ready(struct wire *w);
 void say_ask(struct wire *w, const struct say_ask *a);
-/* `replaced` is as in struct wanted. Earlier releases neither send nor read it. */
+/* `replaced` tells the replica that it must not append to its old file (struct wanted). Earlier releases
+ * neither send nor read this flag. */
 void say_entry(struct wire *w, const char *dir, const struct row *r, bool replaced);
 void say_told(struct wire *w, const struct say_told *t);
 /* `tag` is SAY_GET, SAY_PART, SAY_SUMS or SAY_CHUNKS. */

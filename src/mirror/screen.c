@@ -12,8 +12,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#define MARGIN        500   /* allowance in ms between a file event and the scan that it causes */
-#define LINKED_MARGIN 60000 /* the allowance for hard links, whose other names are scanned later */
+/* Writes up to this many ms before the start of the scanned period also count, because a scan follows its
+ * file event with a delay. */
+#define MARGIN        500
+#define LINKED_MARGIN 60000 /* replaces MARGIN for hard-linked files, whose other names are scanned later */
 
 struct predecessor {
         const struct item *now;
@@ -46,7 +48,8 @@ static bool is_certain_damage(struct look *l, int at, const char *name, bool lin
         if (fd == -1)
                 return false;
         bool corrupt = damage_classify(fd) == DAMAGE_CORRUPT;
-        /* The events must not go into `again`, whose changes may be older than `after_ms`. */
+        /* Read the queued events, so that the record of writes is current. Their paths go into `events`, not
+         * `again`, because the changes listed in `again` may be older than `after_ms`. */
         watch_read(l->watch, l->events);
         corrupt = corrupt &&
                   writes_none_since(watch_writes(l->watch), fd, since - (linked ? LINKED_MARGIN : MARGIN));
@@ -59,7 +62,8 @@ static bool find_new_damage(struct look *l, int fd, const char *name, const stru
 {
         struct predecessor p = {.now = is};
 
-        /* Equal mtime and ctime mean that the last change was a write. */
+        /* Damage cannot be proved without file events. If the mtime equals the ctime, the last change was a
+         * write, which explains the new content. */
         if (!l->watch || is->mtime == item_time(&st->st_ctim))
                 return false;
         manifest_with_inode(l->manifest, st->st_ino, find_predecessor, &p);
@@ -75,9 +79,9 @@ static bool find_new_damage(struct look *l, int fd, const char *name, const stru
         return true;
 }
 
-/* Returns true if the file is already listed as damaged. Damaged data can read differently each time, and a
- * rebuilt manifest has no row that would keep the scan from rereading the file. An unchanged ctime therefore
- * suffices after a rebuild. */
+/* Returns true if the file is already listed as damaged, with the same size and the same mismatching hash.
+ * After a rebuild of the manifest, an unchanged ctime suffices instead of the hash. The scan then rereads
+ * every file, and damaged data can read differently each time. */
 static bool is_listed(struct look *l, const struct stat *st, const struct item *is, struct damage *ret)
 {
         return damage_get(st->st_ino, ret) && ret->size == is->size &&
@@ -94,7 +98,8 @@ void screen_content(struct look *l, int fd, const char *dir, const char *name, c
         if ((!known && (!at_rest || !find_new_damage(l, fd, name, st, is, &d))) ||
             !item_path(dir, name, d.path))
                 return;
-        /* Touching the file confirms its content. */
+        /* It was unclear whether the file or the manifest is right. A new mtime, as `touch` sets it, confirms
+         * the file's content, which is then published automatically. */
         if (l->line && d.kind == DAMAGE_AMBIGUOUS && d.mtime != is->mtime) {
                 d.kind = DAMAGE_UNRECORDED;
                 d.automatic = true;
@@ -149,13 +154,15 @@ static bool protect_name(void *user, const char *dir, const struct row *r)
         p->found = true;
         memcpy(intact.hash, r->is.hash, MIRROR_HASH);
         manifest_content_add(p->look->manifest, CONTENT_LACKED, &intact);
-        next.stamp.version++; /* Replicas keep the versions that are older than this stamp. */
+        /* Replicas keep versions that are older than this stamp, so add 1 to include the intact version. */
+        next.stamp.version++;
         names_lack(p->look, dir, &next);
         return true;
 }
 
-/* Returns true if `is` supersedes the recorded content of a damaged file with this inode, and records that
- * content as missing (M9). `is` is NULL for a deletion. */
+/* Checks whether the new item `is` replaces the recorded content of a damaged file with this inode. `is` is
+ * NULL for a deletion. If so, lists the recorded content as missing on this node, so that the replicas keep
+ * it (M9), and returns true. */
 static bool protect(struct look *l, uint64_t inode, const struct item *is)
 {
         struct protection p = {.look = l};
@@ -177,7 +184,7 @@ bool screen_withholds(struct look *l, const struct row *old, const struct stat *
         if (!l->line || damage_count() == 0)
                 return false;
         bool supersedes = protect(l, st->st_ino, is);
-        /* The file was replaced by a new inode, as `sed -i` does. */
+        /* The damaged file may also have been replaced by a new inode, as `sed -i` does. */
         if (old && old->is.kind == ITEM_FILE && old->inode != st->st_ino)
                 supersedes |= protect(l, old->inode, is);
         if (!supersedes || l->opening)

@@ -14,9 +14,10 @@ void screen_content(struct look *l, int fd, const char *dir, const char *name, c
 /* Handles a file that a scan could not read. Returns true if the file is listed as damaged; `is` then
  * describes the file with its recorded checksum. */
 bool screen_unreadable(int fd, const char *dir, const char *name, const struct stat *st, struct item *is);
-/* Returns true if `is` must not be published before the next timeline begins. New content in a damaged file
- * may include the damage, so the replicas must quarantine their versions. They learn that only when a
- * timeline begins (M9). `old` is the name's row, or NULL. */
+/* Returns true if the scanned item `is` is a change to a damaged file, and must not be published before the
+ * next timeline begins. The new content may include the damage, so the replicas must quarantine their intact
+ * versions. They learn which versions to keep only when a timeline begins (M9). `old` is the name's row, or
+ * NULL. */
 bool screen_withholds(struct look *l, const struct row *old, const struct stat *st, const struct item *is);
 /* Handles the disappearance of the name `r`. If it was the last known name of a damaged file, the file may
  * have been renamed and changed, and the scan may not have read it yet. The deletion is then withheld until

@@ -18,9 +18,10 @@
 #define REVIEW_EVERY  5000
 #define RETRY_FIRST   5000
 #define RETRY_LONGEST 600000
-#define BURST_US      100000 /* maximum unused time that the rate limit lets a worker make up */
-#define SUSPECTS      16
-#define FETCHES       256
+/* after an idle period, a worker may run ahead of the rate limit by at most this many microseconds */
+#define BURST_US 100000
+#define SUSPECTS 16
+#define FETCHES  256
 
 static struct {
         const struct mirror *m;
@@ -128,7 +129,7 @@ bool scrub_is_due(const struct scrub_progress *p, int64_t interval_s, int64_t no
         int64_t since = p->began ? p->began : p->created;
         int64_t wait = p->began || interval_s < FIRST_PASS_S ? interval_s : FIRST_PASS_S;
 
-        /* The clock may have been set back. */
+        /* The last condition starts a pass if the clock has been set far back. */
         return p->running || now >= since + wait || now < since - wait;
 }
 
@@ -272,8 +273,9 @@ static bool sight(void *user, const char *dir, const struct row *r)
         return !s->unchanged;
 }
 
-/* Returns true while the manifest may lack entries. A rebuild erases the seed with the entries, and then
- * restores the seed together with the "rebuilt" flag. */
+/* Returns true while the manifest may lack entries because of a rebuild. A rebuild first erases everything,
+ * including the hash seed, and then restores the seed together with the "rebuilt" flag. The two tests
+ * therefore cover both phases. */
 static bool is_incomplete(struct manifest *m)
 {
         uint8_t seed[HASH_SEED];
@@ -296,7 +298,9 @@ void scrub_review(struct checker *c)
                         continue;
                 if (!s.same_checksum && !incomplete)
                         damage_remove(d.inode);
-                if (s.found) /* An append in place changes the checksum but keeps the damage. */
+                /* Check the file again even if its checksum is new, because an append in place keeps the
+                 * damage. */
+                if (s.found)
                         check_path(c, s.path, !s.same_checksum && d.automatic);
         }
 }

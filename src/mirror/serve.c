@@ -20,9 +20,9 @@
 #include <unistd.h>
 
 #define PATIENCE 2000 /* maximum ms for which a request waits for changes */
-#define HURRY    5    /* that maximum while the primary waits for the replicas to catch up */
+#define HURRY    5    /* replaces PATIENCE while a stopping primary waits for the replicas to catch up */
 
-#define WORTH_A_REASON 1000 /* ms of unpublished changes after which the reason is sent */
+#define WORTH_A_REASON 1000 /* replicas are told why a change is unpublished once it is this many ms old */
 
 #define MOMENTS 64
 #define MOMENT  100 /* minimum ms between two entries of `moment` */
@@ -43,7 +43,8 @@ struct serve {
         struct lines past;
         struct moment { /* ring of recent versions with their times, for computing a replica's lag */
                 uint64_t version;
-                int64_t at_ms, level_ms; /* `level_ms` is earlier than `at_ms` if changes were unpublished */
+                /* when the version was recorded, and the time up to which it includes all changes */
+                int64_t at_ms, level_ms;
         } moment[MOMENTS];
         size_t moments;         /* number of entries ever added to `moment` */
         int64_t unpublished_ms; /* set by serve_unpublished() */
@@ -346,7 +347,7 @@ struct connection {
         uint64_t line;
         uint8_t seed[HASH_SEED];
         uint64_t sight;   /* the value of `sight` in the last reply */
-        bool informed;    /* the last reply was sent after the primary's last scan */
+        bool informed;    /* the last reply was sent after the stopping primary's final scan */
         uint32_t along;   /* bytes of inline content that the current reply may still carry */
         struct item root; /* the root's attributes as last sent; ITEM_GONE until then */
         struct snapshot_reader snapshots;
@@ -490,8 +491,9 @@ static void note(struct connection *c, const struct say_ask *a)
         pthread_cond_broadcast(&c->serve->news);
 }
 
-/* Sends a small file's content inline if the content is new; a replica has older content already. If the file
- * has changed in the meantime, the replica detects that by the hash. */
+/* Sends a small file's content inline with its entry, if this version introduced the content. A replica
+ * already has content from earlier versions. If the file has changed meanwhile, the replica detects that by
+ * the hash. */
 static void send_along(struct connection *c, const char *dir, const struct row *r)
 {
         static _Thread_local uint8_t bytes[SAY_SMALL];
@@ -571,8 +573,8 @@ static int answer(struct connection *c, const struct say_ask *a)
         uint32_t most = s->settles ? HURRY : PATIENCE;
         if (!a->all && s->open && s->version <= a->after && s->sight == c->sight && a->patience > 0)
                 wait_ms(s, a->patience < most ? a->patience : most);
-        /* Read `sight` before the manifest, whose list of out-of-sight contents can only have shrunk
-         * since. */
+        /* Read `sight` before the manifest. The value is still true then, because content that goes out of
+         * sight in between belongs to a later version. */
         told.sight = c->sight = s->sight;
         int64_t now = now_ms(), age = now - published_until(s, now);
         told.unpublished_ms = age < UINT32_MAX ? (uint32_t)age : UINT32_MAX;

@@ -79,17 +79,21 @@ int shield_set(const struct tree *t, bool on)
         size_t own = t->is_mount ? 1 : 0; /* The tree may be a mount point itself. */
         struct mounts is;
 
-        if (!tree_is_there(t)) /* An operator has mounted another disk there. */
+        /* The path leads elsewhere now, for example to another disk that an operator has mounted. */
+        if (!tree_is_there(t))
                 return -ESTALE;
         int error = find_mounts(t->path, &is);
         if (error)
                 return error;
-        if (is.count <= own) /* There is no cover yet. A new one would hide any mounts inside the tree. */
+        /* The read-only mount does not exist yet. It is not created if it would hide other mounts inside the
+         * tree. */
+        if (is.count <= own)
                 return !on ? 0 : is.below ? -EBUSY : cover(t->path);
         if (mount_setattr(AT_FDCWD, t->path, 0, &change, sizeof(change)) == -1)
                 return -errno;
-        /* Processes that still use the detached mount can write, because it was made writable above. The
-         * mount stays if something was mounted inside it, which would be unmounted too. */
+        /* Detach the mount. It was made writable above, so processes that still use it can write. If
+         * something was mounted inside it, the mount stays, because detaching would remove that inner mount
+         * too. */
         if (!on && !is.below && umount2(t->path, MNT_DETACH | UMOUNT_NOFOLLOW) == -1)
                 return -errno;
         return 0;

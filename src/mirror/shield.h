@@ -1,10 +1,12 @@
 /* Makes the tree read-only on a replica, because local changes would only be quarantined.
  *
- * A read-only bind mount covers the tree. That mount is removed when the node becomes the primary, because a
- * mount would prevent programs from renaming files into and out of the tree. A tree that is a mount point
- * itself is covered in the same way instead of being remounted: services in their own mount namespace
- * (systemd's PrivateTmp=) see mounts come and go, but do not see a mount become writable again. haven-mirror
- * itself writes through a private mount (apart.h). */
+ * A read-only bind mount is placed over the tree. When the node becomes the primary, that mount is removed
+ * and not just made writable, because programs cannot rename files across a mount boundary.
+ *
+ * A tree that is itself a mount point also gets a bind mount, instead of being remounted read-only. The
+ * reason is that services in their own mount namespace (systemd's PrivateTmp=) see mounts appear and
+ * disappear, but do not see a mount become writable again. haven-mirror itself writes through a private mount
+ * (apart.h). */
 #pragma once
 
 #include "mirror/tree.h"

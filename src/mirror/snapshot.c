@@ -180,7 +180,8 @@ void snapshots_raise_limit(void)
         (void)setrlimit(RLIMIT_NOFILE, &files);
 }
 
-/* An entry has at most two descriptors. Half of all descriptors are left for other uses. */
+/* An entry has at most two descriptors, and snapshots may use half of the process's limit. The table is
+ * therefore full at a quarter of the limit. */
 bool snapshots_are_full(const struct snapshots *s)
 {
         struct rlimit files;
@@ -276,8 +277,9 @@ static struct snapshot_pin *add_pin(struct snapshot_reader *r, const char *path,
         return pin;
 }
 
-/* A replica does not report which files it failed to fetch. A failure is inferred if it requested the file in
- * an incomplete batch, and the file has changed again. */
+/* This function also detects failed transfers, which a replica does not report by name. A transfer counts as
+ * failed if the replica requested the file in a batch that it could not complete, and the file is now
+ * announced again. */
 void snapshot_reader_announce(struct snapshot_reader *r, const char *dir, const char *name,
                               const uint8_t hash[static MIRROR_HASH])
 {

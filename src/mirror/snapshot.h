@@ -20,10 +20,13 @@ struct snapshots;
 
 struct snapshot {
         int fd;
-        bool updatable; /* an ordinary copy: neither a reflink nor the mirrored file itself */
+        /* true for an ordinary copy, which can be updated for the next snapshot; false for a reflink or the
+         * mirrored file itself */
+        bool updatable;
         uint8_t hash[MIRROR_HASH];
         uint64_t size;
-        int64_t since_ms; /* the snapshot has changes made after this time (mirror_now_ms()) */
+        /* the oldest change that is new in this snapshot was made after this time (mirror_now_ms()) */
+        int64_t since_ms;
         _Atomic unsigned references;
 };
 
@@ -40,8 +43,10 @@ struct snapshot_file {
         struct snapshot *current; /* the published snapshot; may be NULL */
         struct snapshot *spare;   /* the previous snapshot, which the next copy updates; may be NULL */
         struct snapshot_source source;
-        bool settled; /* no write was in progress, so an equal `source` means equal content */
-        bool stuck;   /* the last attempt to read the file has failed */
+        /* no write was in progress during the copy, so the snapshot is current as long as `source` is
+         * unchanged */
+        bool settled;
+        bool stuck; /* the last attempt to read the file has failed */
         bool is_sqlite;
         /* result of the last copy attempt; -EAGAIN if the file changed too often, -ENODATA if it is
          * truncated */
@@ -97,11 +102,13 @@ struct snapshot_reader {
 /* Releases the pinned snapshots after the replica has ended a batch. `complete` means that it has received
  * every file. Must also be called when the connection ends. */
 void snapshot_reader_turn(struct snapshot_reader *r, bool complete);
-/* Pins the file's snapshot when the file is announced to the replica with this hash. */
+/* Called when the file is announced to the replica with this hash. If the current snapshot has that hash, it
+ * is pinned, so that the replica can fetch it until its batch ends. */
 void snapshot_reader_announce(struct snapshot_reader *r, const char *dir, const char *name,
                               const uint8_t hash[static MIRROR_HASH]);
-/* Returns a new descriptor of the file's snapshot. Returns -ENOENT if the file itself is to be sent, or
- * -ESTALE if sending it would be useless. */
+/* Returns a new descriptor of the file's snapshot. Returns -ENOENT if the file has no snapshot and is to be
+ * sent directly. Returns -ESTALE if nothing should be sent, normally because the file changes too fast and no
+ * snapshot could be made. */
 int snapshot_reader_open(struct snapshot_reader *r, const char *dir, const char *name);
 
 /* --- snapshot_copy.c --- */
@@ -114,7 +121,8 @@ struct snapshot_job {
         const atomic_bool *stop; /* may be NULL */
 };
 
-/* Makes `*copy` a consistent state of the file. `*copy` is an earlier snapshot to update, or NULL; it may be
- * set even on failure. `ret_state` describes the file before the copy, and holds no open descriptor. Returns
- * 0, -EAGAIN if the file changes too often, or another negative errno. */
+/* Copies the file consistently into the snapshot `*copy`. On entry, `*copy` is an earlier snapshot to update,
+ * or NULL to create one; a snapshot may be created even if the call fails. `*ret_state` describes the file
+ * before the copy, and holds no open descriptor. Returns 0, -EAGAIN if the file changes too often, or another
+ * negative errno. */
 int snapshot_copy(const struct snapshot_job *job, struct snapshot **copy, struct sqlitedb *ret_state);

@@ -17,10 +17,11 @@
 #include <time.h>
 #include <unistd.h>
 
-#define BLOCK        65536
-#define PASSES       3   /* minimum number of passes over the file */
-#define TRY_MS       150 /* further passes are made until this time has elapsed */
-#define COMMIT_MS    40  /* time for an SQLite commit to finish before its journal is used */
+#define BLOCK  65536
+#define PASSES 3   /* minimum number of passes over the file */
+#define TRY_MS 150 /* further passes are made until this time has elapsed */
+/* time to wait for an SQLite commit to finish, before the copy is rolled back with the journal instead */
+#define COMMIT_MS    40
 #define NAP_US       1000
 #define RESERVE_PART 20           /* a copy leaves 1/RESERVE_PART of the disk to the applications */
 #define RESERVE_MAX  (1ULL << 30) /* upper limit of that reserve, in bytes */
@@ -29,7 +30,8 @@ struct attempt {
         const struct snapshot_job *job;
         int copy;
         bool cloned; /* the last pass made a reflink, which is atomic */
-        /* the copy holds a complete earlier state, so a pass that is certain to fail can be aborted */
+        /* the copy already holds a complete earlier state, so a pass may be aborted as soon as it cannot
+         * succeed */
         bool filled;
         bool differed;
 };
@@ -152,8 +154,9 @@ static bool is_too_fresh(const struct stat *st)
         return age < content_rest() && age > -content_rest();
 }
 
-/* Makes one pass over an SQLite database. A pass has the best chance directly after a commit. Returns -EBUSY
- * if no pass was attempted. */
+/* Makes one attempt to copy an SQLite database in a committed state. An attempt is most likely to succeed
+ * directly after a commit, so the function returns -EBUSY without copying while a commit is in progress.
+ * Returns -EAGAIN if the database changed too much during the copy. */
 static int try_database(struct attempt *a, int64_t waited_ms, struct sqlitedb *ret_state)
 {
         const struct snapshot_job *job = a->job;

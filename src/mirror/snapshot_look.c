@@ -14,9 +14,10 @@
 #include <time.h>
 #include <unistd.h>
 
-#define QUIET_MS   10000  /* time without a change after which a file is sent directly again */
-#define SETTLED_MS 2000   /* time after which a write is assumed to have ended */
-#define MISSED_MS  600000 /* time for which a failed transfer causes snapshots of the file */
+#define QUIET_MS   10000 /* time without a change after which a file is sent directly again */
+#define SETTLED_MS 2000  /* time after which a write is assumed to have ended */
+/* after a replica has failed to fetch a file, the file is sent through snapshots for this long */
+#define MISSED_MS 600000
 
 struct reading {
         struct look *look;
@@ -190,8 +191,9 @@ static enum content_read give_up(struct reading *r)
         return CONTENT_LATER;
 }
 
-/* Updates the table after the file itself was read. With `borrow`, the open file serves as the snapshot: a
- * file that is replaced by renames keeps its content while it is open, and needs no copy. */
+/* Updates the snapshot table after the file was read directly, without a copy. With `borrow`, the open file
+ * itself is registered as the snapshot. This suits a file that is updated by renaming new files over it: the
+ * open inode keeps its content, so no copy is needed. */
 static void note_direct(struct reading *r, bool borrow)
 {
         struct snapshots *all = r->look->snapshots;
@@ -221,8 +223,9 @@ static void note_direct(struct reading *r, bool borrow)
 
 enum change { CHANGE_SLOW, CHANGE_IN_PLACE, CHANGE_REPLACED };
 
-/* Determines how a file changes if it changes too often for a direct transfer. A file that only grows counts
- * as CHANGE_SLOW, because it can always be sent up to its published size. */
+/* Determines whether a file changes too often for a direct transfer and, if so, whether it is overwritten in
+ * place or replaced. Returns CHANGE_SLOW if the file can be sent directly. That includes a file that only
+ * grows, because it can always be sent up to its published size. */
 static enum change classify(struct reading *r)
 {
         struct look *l = r->look;
@@ -395,8 +398,8 @@ enum content_read snapshot_read(struct look *l, const struct snapshot_target *t,
                 return CONTENT_ERROR;
         }
         enum content_read result = r.is_sqlite ? read_database(&r, f) : read_file(&r);
-        /* SQLite may have overwritten the file with a log in the meantime, and that log would corrupt the
-         * database on a replica. */
+        /* If the file has become an SQLite journal or WAL during the read, treat it as gone. Published as an
+         * ordinary file, it would corrupt the database on a replica. */
         return result == CONTENT_READ && sqlitedb_classify(t->dir_fd, t->name, database) != SQLITEDB_UNRELATED
                        ? CONTENT_GONE
                        : result;
@@ -466,7 +469,9 @@ static void sweep_file(void *user, struct snapshot_file *f)
         if (same)
                 snapshot_release(snapshots_take_spare(f));
         if (same && state.kind != SQLITEDB_NO_LOG)
-                return; /* Only the snapshot has the published content. */
+                /* Keep the snapshot: the database has a log, so only the snapshot has the published
+                 * content. */
+                return;
         marks_add_name(&l->again, dir, name);
         if (gone || same || (!f->current && !f->stuck))
                 snapshots_remove(l->snapshots, f);

@@ -106,7 +106,8 @@ struct commit {
         uint32_t pages;  /* the size of the database after the commit */
 };
 
-/* Finds the last commit in the valid frames. With `up_to`, stops at that commit and writes the pages to `copy`. */
+/* Reads the WAL's valid frames, and stores the last commit in `*ret_last`. If `up_to` is not NULL, stops at
+ * that commit and also writes the pages to `copy`. Returns 0 or a negative errno. */
 static int read_frames(const struct sqlitedb *db, uint8_t *frame, const struct commit *up_to, int copy,
                        struct commit *ret_last)
 {
@@ -136,8 +137,9 @@ static int read_frames(const struct sqlitedb *db, uint8_t *frame, const struct c
         return 0;
 }
 
-/* Applies the committed frames of the WAL. A checkpoint during the copy has written only pages that are in
- * the WAL, and all of these are overwritten here. */
+/* Applies the committed frames of the WAL to the copy. A checkpoint that ran while the database was being
+ * copied does no harm: it has written only pages that are in the WAL, and all of these are overwritten
+ * here. */
 static int apply_wal(const struct sqlitedb *db, uint8_t *buffer, int copy)
 {
         struct commit last, written;
@@ -255,7 +257,9 @@ bool sqlitedb_is_database(int dir, const char *name, int fd)
                 return false;
         if (memcmp(header, file_magic, sizeof(file_magic)) == 0)
                 return true;
-        /* An encrypted database, or one in its first transaction, has no header. Another user's log must not change the file. */
+        /* An encrypted database, or one in its first transaction, has no header, so recognize it by its
+         * journal or WAL. The log must have the same owner as the file; otherwise a user could change another
+         * user's file by placing a log next to it. */
         if (fstat(fd, &st) == -1 || st.st_size % PAGE_MIN != 0)
                 return false;
         for (size_t sidecar = SIDECAR_JOURNAL; sidecar <= SIDECAR_WAL; sidecar++) {
@@ -281,9 +285,10 @@ bool sqlitedb_is_truncated(int fd)
         return count_is_valid && (uint64_t)st.st_size < (uint64_t)big_endian(header + 28) * size;
 }
 
-/* Returns true if a commit is in progress. Without a valid journal, only the exclusive lock reveals a commit
- * (journal_mode MEMORY or OFF). With locking_mode EXCLUSIVE that lock is never released, but each commit ends
- * by clearing the journal, which is then newer than the database. */
+/* Returns true if a commit is in progress in a database that has no valid journal (as with journal_mode
+ * MEMORY or OFF). Only the exclusive lock reveals such a commit. With locking_mode EXCLUSIVE, however, the
+ * lock is never released. In that mode each commit ends by clearing the journal, so a journal that is not
+ * older than the database means that the commit has ended. */
 static bool is_committing(int fd, const struct stat *file, const struct stat *journal)
 {
         struct flock lock = {.l_type = F_RDLCK, .l_whence = SEEK_SET, .l_start = LOCK_SHARED_AT, .l_len = 1};
@@ -341,8 +346,8 @@ int sqlitedb_apply_log(const struct sqlitedb *db, int copy)
         free(buffer);
         if (error)
                 return error;
-        /* SQLite replaces the log's header, or removes the log, before it writes anything that this log does
-         * not cover. */
+        /* The copy is valid only if the log is still the same one. SQLite replaces the log's header, or
+         * removes the log, before it writes anything that this log does not cover. */
         bool same = read_at(db->log, header, sizeof(header), 0) == 1 &&
                     memcmp(header, db->header, sizeof(header)) == 0 && fstat(db->log, &st) == 0 &&
                     st.st_nlink > 0;

@@ -28,8 +28,10 @@ struct search {
         char path[PATH_MAX];
         int root;
         struct stat root_stat;
-        dev_t device;    /* the tree's device number according to the mount table */
-        bool nodiratime; /* the flag of the ordinary mount; the read-only mount has the opposite */
+        dev_t device; /* the tree's device number according to the mount table */
+        /* whether the tree's normal mount has the nodiratime flag; shield.c inverts it on the read-only
+         * mount */
+        bool nodiratime;
         size_t count;
         ino_t examined[NAMESPACES];
         char cause[PATH_MAX];
@@ -45,7 +47,7 @@ static struct {
         char cause[PATH_MAX];
 } self;
 
-/* Returns true if the process's path `point` refers to something in the mirrored directory. */
+/* Returns true if the path `point`, as the process `pid` sees it, leads into the mirrored directory. */
 static bool is_in_tree(const struct search *s, int pid, const char *point)
 {
         _Alignas(struct file_handle) char buffer[sizeof(struct file_handle) + MAX_HANDLE_SZ];
@@ -90,9 +92,10 @@ static bool has_copied_mount(struct search *s, int pid, bool elsewhere)
         return s->cause[0];
 }
 
-/* Tries to restore the process's write access, and returns true if it is still read-only. For
- * ReadWritePaths=, systemd creates no mount where one exists already. When that existing mount is removed,
- * ProtectSystem= applies to the path. */
+/* Tries to restore the process's write access to the tree, and returns true if some of it stays read-only. A
+ * process can be affected without having a copy of the read-only mount. For ReadWritePaths=, systemd creates
+ * no mount where one exists already. When haven later removes its own mount there, ProtectSystem= makes the
+ * path read-only. */
 static bool stays_read_only(struct search *s, int pid)
 {
         struct unit_paths paths;

@@ -14,17 +14,18 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define MIRROR_TALK_MAX    32768
-#define MIRROR_SETTINGS    24576 /* maximum size of the settings as JSON */
-#define MIRROR_FD          3
-#define MIRROR_NODES       16
-#define MIRROR_OTHERS      16 /* maximum number of receivers, which are replicas outside the cluster */
-#define MIRROR_NAMES       ((MIRROR_OTHERS)*64)
-#define MIRROR_COPIES      ((MIRROR_NODES)*64)
-#define MIRROR_NAME        256
-#define MIRROR_PROBLEMS    12
-#define MIRROR_ANY_HEIR    "*"
-#define MIRROR_UNPUBLISHED INT64_MAX /* a version that no replica reaches */
+#define MIRROR_TALK_MAX 32768
+#define MIRROR_SETTINGS 24576 /* maximum size of the settings as JSON */
+#define MIRROR_FD       3
+#define MIRROR_NODES    16
+#define MIRROR_OTHERS   16 /* maximum number of receivers, which are replicas outside the cluster */
+#define MIRROR_NAMES    ((MIRROR_OTHERS)*64)
+#define MIRROR_COPIES   ((MIRROR_NODES)*64)
+#define MIRROR_NAME     256
+#define MIRROR_PROBLEMS 12
+#define MIRROR_ANY_HEIR "*"
+/* stands for changes that could not be published; no replica ever reaches this version */
+#define MIRROR_UNPUBLISHED INT64_MAX
 
 struct mirror_settings {
         char cluster[64], node[64]; /* the names of the cluster and of this node */
@@ -90,10 +91,12 @@ struct mirror_handover {
         bool heir, all; /* whether the next primary has that position, and whether all other nodes have it */
 };
 
-/* Facts about the last run as primary, if the machine has rebooted since (M22). */
+/* Facts about the last run as primary, determined when the tree is opened, for example after a reboot
+ * (M22). */
 struct mirror_reboot {
-        bool damaged;     /* the disk has lost files that a replica may have */
-        bool unpublished; /* the disk has changes that no position covers */
+        bool damaged; /* the disk has lost files that a replica may have */
+        /* the disk has changes that were never published, so that no replication position includes them */
+        bool unpublished;
 };
 
 /* A problem for `haven health` (problems.h). */
@@ -108,7 +111,9 @@ struct mirror_said {
         enum mirror_mark mark;
         uint64_t line, version; /* the replication position (M19) */
         uint64_t
-                opened; /* the timeline that this node began, unless it has replicated from another node since; or 0 */
+                /* the timeline that this node last began as primary; 0 if there is none, or if the node has
+                 * since replicated from another primary */
+                opened;
         struct mirror_reboot reboot;
         struct mirror_handover handover;
         bool connected;  /* on a replica: the primary has accepted the connection */

@@ -21,7 +21,7 @@
 
 #define NS             1000000000LL
 #define CHECK_EVERY_US 500000
-/* interval between recounts, because an administrator may remove kept files */
+/* interval at which the used space is counted again, because an administrator may remove kept files */
 #define RECOUNT_NS (3600 * NS)
 #define DIGITS     10 /* maximum number of deletions of one path that are kept per minute */
 /* maximum size of a file that is copied if it can be neither moved nor reflinked */
@@ -32,16 +32,18 @@
 
 struct trash {
         int64_t keep_ns, limit;
-        pthread_mutex_t lock;           /* protects the following fields and all changes to the directory */
-        int dir;                        /* -1 if not attached */
-        struct trash_usage used, added; /* `added` counts from the start of the last recount */
+        pthread_mutex_t lock; /* protects the following fields and all changes to the directory */
+        int dir;              /* -1 if not attached */
+        /* total space in use, and the part of it that was added since the last recount began */
+        struct trash_usage used, added;
         int64_t recount_ns;
         int64_t oldest_ns; /* nothing was deleted before this time; INT64_MAX if the trash is empty */
 
         struct trash_queue queue; /* the next entries to expire, all from the oldest minute */
         char minute[TRASH_GENERATION];
-        bool progress;               /* one of the queued entries could be removed */
-        char skip[TRASH_GENERATION]; /* the generations up to this one cannot be emptied */
+        bool progress; /* one of the queued entries could be removed */
+        /* expiry skips the generations up to this one, because their entries could not be removed */
+        char skip[TRASH_GENERATION];
 };
 
 /* The tree and the ID mapping that a deleted entry comes from. */
@@ -127,15 +129,17 @@ static bool remove_oldest(struct trash *t, int64_t until_ns)
         return false;
 }
 
-/* Removes an entry early, to make room for a new entry with this share and cost. Returns false if there is
- * none to remove. */
+/* Removes one entry before it expires, to make room for a new entry of `cost` bytes in the given share
+ * (trash_usage.h). Returns false if there is none to remove. */
 static bool evict(struct trash *t, size_t share, int64_t cost)
 {
         return (t->dir != -1 && trash_usage_evict(&t->used, t->dir, share, cost)) ||
                remove_oldest(t, INT64_MAX);
 }
 
-/* Removes at most one entry, so that other threads can work between the calls. */
+/* Removes one entry if it was deleted by `until_ns`, if the trash exceeds `limit`, or if the disk has no room
+ * for `bytes` more. Returns false if there was nothing to remove. The lock is released after each entry, so
+ * that other threads can work between the calls. */
 static bool remove_one(struct trash *t, int64_t until_ns, int64_t limit, uint64_t bytes)
 {
         pthread_mutex_lock(&t->lock);
@@ -300,8 +304,9 @@ static void describe(struct trash *t, const struct origin *o, int fd, const char
         charge(t, id, &after);
 }
 
-/* Accounts for a new parent directory, and gives it the attributes of the original. The original might be
- * renamed before the restore, which then has to create it again. */
+/* Counts the space of a directory that was just created in the trash to hold deleted entries, and copies the
+ * attributes of the corresponding directory in the tree. If that directory is renamed later, a restore needs
+ * these attributes to create it again. */
 static void note_new_directory(struct trash *t, const struct origin *o, int fd, const char *id)
 {
         const char *slash = strchr(id, '/');
@@ -355,7 +360,8 @@ static int open_generation(struct trash *t, const struct origin *o, int digit, c
                 t->oldest_ns = now / 60 * 60 * NS;
         if (strcmp(generation, t->skip) <= 0)
                 t->skip[0] = '\0';
-        /* A queued directory that has gained entries is no reason to skip its generation. */
+        /* A directory that is queued for removal may gain entries here, so that its removal fails. That must
+         * not make fill_queue() skip the generation. */
         t->progress = true;
         return make_directories(t, o, id);
 }

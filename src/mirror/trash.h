@@ -2,10 +2,11 @@
  * keep-deleted-size).
  *
  * The files are in the directory `deleted` of the work area as GENERATION/PATH, with their own owner, mode
- * and attributes. There is no index. A generation is named after the minute of the deletion in UTC, with a
- * digit that distinguishes repeated deletions of one path. A file's ctime is the time of its deletion. A
- * directory that was itself deleted has that time in the extended attribute TRASH_RECORD. A directory that
- * only holds deleted entries has the attributes that it had in the tree, and is marked with TRASH_PARENT.
+ * and attributes. There is no index. A generation is a directory that is named after the minute of the
+ * deletion in UTC, followed by a digit that distinguishes repeated deletions of one path. A file's ctime is
+ * the time of its deletion. A directory that was itself deleted has that time in the extended attribute
+ * TRASH_RECORD. A directory that only holds deleted entries has the attributes that it had in the tree, and
+ * is marked with TRASH_PARENT.
  *
  * A background thread removes files when they expire, exceed the size limit, or occupy space that the file
  * system needs (trash_usage.h). Any thread may call these functions. */
@@ -21,8 +22,8 @@ struct trash;
 /* Creates the trash and starts its thread. If `keep_ms` is 0, nothing is kept, and files that were kept
  * earlier are removed. Returns NULL if memory or threads are exhausted. */
 struct trash *trash_new(int64_t keep_ms, int64_t size_limit);
-/* Attaches the trash to the tree's current work area, or detaches it if the tree is closed. Does not wait for
- * the lock, and must therefore be called regularly. */
+/* Attaches the trash to the tree's current work area, or detaches it if the tree is closed. The call does
+ * nothing if another thread holds the trash's lock, so it must be repeated regularly. */
 void trash_attach(struct trash *t, const struct tree *tree);
 
 /* Keeps `file` in the directory `at` as the deleted `path`. With `copy`, the file has other names that are in
@@ -34,8 +35,8 @@ bool trash_keep(struct trash *t, const struct tree *tree, struct owners *owners,
 void trash_keep_directory(struct trash *t, const struct tree *tree, struct owners *owners, const char *path,
                           const struct item *is);
 
-/* Removes kept files until `bytes` more fit on the file system. Removes nothing if they cannot fit at all, as
- * with a large sparse file. `t` may be NULL. */
+/* Removes kept files until the file system has room for `bytes` more. Removes nothing if even an empty trash
+ * would not give enough room, as can happen for the nominal size of a large sparse file. `t` may be NULL. */
 void trash_make_room(struct trash *t, uint64_t bytes);
 /* Removes at least half of the kept data after a write has failed for lack of space. Returns false if the
  * trash was empty. `t` may be NULL. */
@@ -60,7 +61,8 @@ typedef bool trash_entry_fn(void *user, const struct trash_entry *e); /* returns
 /* Opens the trash directory. Returns a descriptor or a negative errno. If another user can write to the
  * directory, it is quarantined first. */
 int trash_open(const struct tree *tree, bool create);
-/* Works like tree_directory() for a directory below `trash`. */
+/* Opens the directory `id` below `trash` without following symbolic links. Returns a descriptor or a negative
+ * errno. */
 int trash_directory(int trash, const char *id);
 /* Formats the name of the generation for this time and digit. */
 void trash_name_generation(int64_t seconds, int digit, char name[static TRASH_GENERATION]);

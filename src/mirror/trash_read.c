@@ -184,8 +184,8 @@ static void visit_name(struct walk *w, int fd, const char *dir, const char *name
         } else if (S_ISDIR(e.st.st_mode)) {
                 push(w, id);
         } else if (below) {
-                /* Limit the time to the generation, because removing another hard link also changes the
-                 * ctime. */
+                /* The ctime is the time of the deletion, but removing another hard link later changes it too.
+                 * Limit it to the end of the generation's minute. */
                 int64_t ctime = item_time(&e.st.st_ctim);
 
                 e.deleted = true;

@@ -24,14 +24,16 @@ struct trash_queue {
 
 /* Adds an entry to `queue`, which is a struct trash_queue. This is a trash_entry_fn. */
 bool trash_queue_add(void *queue, const struct trash_entry *e);
-/* Sorts files in the order of their deletion, and directories from the bottom up. Directories are dropped from a queue that has files,
- * because files that are kept later may need their attributes. */
+/* Sorts the queue for removal: files in the order of their deletion, and directories from the bottom up. If
+ * the queue has any file, its directories are dropped from it, because files that are kept later may need the
+ * attributes of those directories. */
 void trash_queue_sort(struct trash_queue *q);
 void trash_queue_clear(struct trash_queue *q);
 
 struct trash_share {
         int64_t bytes;
-        /* no entry older than this minute (seconds since 1970) can be removed; 0 if none can */
+        /* the oldest minute (in seconds since 1970) that may have removable entries of this share; 0 if there
+         * is none */
         int64_t minute;
         bool listed; /* the entries of that minute have not changed since `queue` was filled */
         struct trash_queue queue;
@@ -57,9 +59,11 @@ void trash_usage_clear(struct trash_usage *u);
 /* Removes the entry from the directory `trash`, and subtracts its cost. Returns false if the entry still
  * exists. */
 bool trash_usage_remove(struct trash_usage *u, int trash, const char *id);
-/* Returns true if a new entry of `share` can fit within `limit` without reducing another share to less than
- * the entry's `cost`. */
+/* Returns true if a new entry of `cost` bytes may be kept in `share`. The entry must fit within `limit`, if
+ * necessary after evicting other entries. For this purpose, no other share may be reduced to less than `cost`
+ * bytes. */
 bool trash_usage_admits(const struct trash_usage *u, size_t share, int64_t cost, int64_t limit);
-/* Tries to remove the oldest entry of the largest share, counting `share` as `cost` bytes larger than it is.
- * Returns false if there is nothing left to try. */
+/* Tries to remove the oldest entry of the largest share. When the shares are compared, the `cost` of the
+ * entry that is about to be added is counted toward `share`. Returns false if there is nothing left to
+ * try. */
 bool trash_usage_evict(struct trash_usage *u, int trash, size_t share, int64_t cost);

@@ -84,7 +84,8 @@ static int make_parts(struct tree *t, int at, const char *name)
         return error;
 }
 
-/* Returns true if both are on the same device. A rename between btrfs subvolumes is impossible. */
+/* Returns true if both descriptors have the same device number. Each btrfs subvolume has its own number, and
+ * files cannot be renamed between subvolumes. */
 static bool is_same_device(int a, int b)
 {
         struct stat x, y;

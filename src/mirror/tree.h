@@ -28,7 +28,7 @@ struct tree {
         int part[TREE_PARTS];
         bool is_mount;        /* the root is a mount point, or its path is a symbolic link */
         bool inside;          /* the work area is inside the root */
-        bool ordered;         /* the result of order_is_kept() */
+        bool ordered;         /* the file system orders data writes before renames (order.h) */
         char work[ITEM_PATH]; /* the work area's path, for messages */
 };
 

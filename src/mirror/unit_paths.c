@@ -111,8 +111,9 @@ static bool is_declared_read_only(const struct service *s, const char *target)
         return false;
 }
 
-/* Returns true if a new mount would lift a restriction. It would hide the mounts below it, and would have the
- * flags of its source. */
+/* Returns true if binding `source` to `target` would lift a restriction of the service, or if that is
+ * unknown. The new mount would hide any mounts below `target`. It would also have the flags of `source`, and
+ * so could lose noexec. */
 static bool would_lift_restriction(const struct service *s, const char *source, const char *target)
 {
         struct statvfs own, seen;

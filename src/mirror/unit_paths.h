@@ -15,6 +15,7 @@ struct unit_paths {
 
 /* Returns true if `path` is on a read-only mount for this process. */
 bool unit_sees_read_only(int pid, const char *path);
-/* Asks systemd to mount again those declared paths that are read-only for the process. `tree` is the real
- * path of the mirrored directory. */
+/* Finds the paths in the mirrored directory that the unit of process `pid` declares as writable, and asks
+ * systemd to mount those again that are read-only for the process. `tree` is the real path of the mirrored
+ * directory. */
 void unit_paths_restore(int pid, const char *tree, struct unit_paths *ret);

@@ -9,7 +9,7 @@
 
 #define REPLACEABLE_MS 100 /* time without upload_note() after which another file may be tracked instead */
 #define EXPIRED_MS                                                                                           \
-        60000 /* time after which the file is not announced any more; long, because the scan that hashes it does not call upload_note() */
+        60000 /* Time without upload_note() after which the file stops being announced. This is long, because the scan that hashes the finished file does not call upload_note(). */
 
 static struct {
         pthread_mutex_t lock;

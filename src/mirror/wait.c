@@ -42,7 +42,8 @@ static void update_progress(const struct wait *w, const struct receiver *is, str
         p->current |= p->applied && is->reach >= w->target.version;
 }
 
-/* Returns the number of replicas that are still awaited. */
+/* Updates the progress of each replica. Returns the number of replicas that are not up to date and are still
+ * worth waiting for. */
 static size_t update(struct wait *w, int64_t now)
 {
         size_t awaited = 0;
@@ -55,8 +56,9 @@ static size_t update(struct wait *w, int64_t now)
                         p->connected_ms = now;
                         update_progress(w, &w->replica[i].state, p);
                 }
-                /* Count the timeout from the publication too, because a replica cannot connect before the
-                 * primary's first scan has ended. */
+                /* Give up on a disconnected replica after OFFLINE_MS. That time must also have passed since
+                 * the changes were published, because a replica cannot connect before the primary's first
+                 * scan has ended. */
                 awaited += !p->current &&
                            (now - p->connected_ms < OFFLINE_MS || now - w->published_ms < OFFLINE_MS);
         }

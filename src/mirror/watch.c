@@ -40,8 +40,8 @@ struct watch {
         bool inside;         /* that directory is in the tree */
 };
 
-/* Suppresses events from the work area, where a replica causes about a dozen for each file. Before Linux 6.0,
- * these events are read and discarded. */
+/* Makes the kernel suppress events from the work area, where a replica causes about a dozen for each file.
+ * Kernels before 6.0 cannot do that, so there the events are read and discarded. */
 static void ignore_work_area(const struct watch *w, const struct tree *t)
 {
 #ifdef FAN_MARK_IGNORE_SURV
@@ -163,9 +163,10 @@ static void find(struct watch *w, struct file_handle *h, struct marks *marks)
         w->inside = false;
         int fd = open_by_handle_at(w->root, h, O_PATH | O_DIRECTORY | O_CLOEXEC);
         if (fd == -1) {
-                /* The event is lost. */
+                /* If resources ran out, the event cannot be resolved and is lost, so request a full scan. */
                 marks->whole |= errno == EMFILE || errno == ENFILE || errno == ENOMEM;
-                return; /* Otherwise the directory is gone, and its parent gets an event. */
+                /* Any other error means that the directory is gone, for which its parent gets an event. */
+                return;
         }
         if (long_path_of(fd, w->prefix_size / 2 + 1, path) > 0)
                 enter(w, path, marks);
@@ -186,9 +187,9 @@ static void find_names(const struct watch *w, struct fanotify_event_info_fid *in
         close(fd);
 }
 
-/* Marks the other hard links of a file whose name was removed. A name that was created, written through and
- * removed between two scans is not in the manifest, so only the inode leads to the other names. `info` is the
- * record for the directory; the record for the file follows it. */
+/* Marks the other hard links of a file whose name was removed. A program may create a link, write through it
+ * and remove it again between two scans. That name never gets into the manifest, so only the inode leads to
+ * the other names. `info` is the event's record for the directory; the record for the file follows it. */
 static void find_others(const struct watch *w, const struct fanotify_event_metadata *e,
                         struct fanotify_event_info_fid *info, struct marks *marks)
 {
@@ -209,8 +210,8 @@ static void take(struct watch *w, const struct fanotify_event_metadata *e,
                 marks->whole = true;
         if (e->pid == w->self || e->event_len < sizeof(*e) + sizeof(*info))
                 return;
-        /* The file's link count may have changed. No other event identifies a file whose name another file
-         * has taken. */
+        /* FAN_ATTRIB may mean that the file's link count has changed, so mark its remaining names. This is
+         * the only event that identifies a file after another file was renamed over one of its names. */
         if (info->hdr.info_type == FAN_EVENT_INFO_TYPE_FID && e->mask & FAN_ATTRIB)
                 find_names(w, info, 1, marks);
         if (info->hdr.info_type != FAN_EVENT_INFO_TYPE_DFID &&

@@ -24,9 +24,10 @@
 #define FRAME  65536 /* maximum bytes of messages in one frame */
 #define PACKED (1 + FRAME + FRAME / 128 + 64)
 #define SEALED (PACKED + crypto_secretstream_xchacha20poly1305_ABYTES)
-#define SMALL  256    /* frames up to this size are not worth compressing */
-#define DULL   15     /* frames that are sent uncompressed after a large frame did not compress */
-#define UNUSED 100000 /* maximum microseconds of idle time that the rate limit credits */
+#define SMALL  256 /* frames up to this size are not worth compressing */
+#define DULL   15 /* number of frames for which compression is skipped after a large frame did not compress */
+/* after an idle period, the sender may run ahead of the rate limit by at most this many microseconds */
+#define UNUSED 100000
 
 #define LENGTH      4 /* size of the length field before each frame */
 #define LARGE_BIT   0x80000000U
@@ -383,8 +384,9 @@ static int send_frame(struct wire *w, uint8_t *frame, size_t n, uint32_t flags)
         return error ? fail(w, error) : 0;
 }
 
-/* Builds the associated data of an ordinary frame, which is the number of large frames so far, and returns
- * its size. Without large frames there is none, as in earlier releases. */
+/* Builds the associated (authenticated) data of an ordinary frame, which is the number of large frames so
+ * far. Returns its size. The size is 0 until the first large frame, for compatibility with releases that have
+ * no large frames. */
 static size_t count_large(const struct gcm *g, uint8_t ret_bytes[static 8])
 {
         struct writer to;

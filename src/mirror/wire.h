@@ -1,14 +1,15 @@
 /* Encrypted and authenticated messages between two servers over one TCP connection.
  *
  * Both sides prove that they have the shared key (secret.h), and agree on fresh session keys (libsodium's key
- * exchange and secret stream). A third party cannot read, change, replay or drop anything unnoticed. Messages
- * are fields (base/bytes.h) that are sent together in frames, compressed where that helps. Calls block for as
- * long as the peer's machine is reachable, because a request may take a long time. The first failure ends the
- * connection.
+ * exchange and secret stream). A third party cannot read, change, replay or drop anything unnoticed. Each
+ * message is one tagged field (base/bytes.h). Several messages are sent together in a frame, which is
+ * compressed where that helps. Calls block for as long as the peer's machine is reachable, because a request
+ * may take a long time. The first failure ends the connection.
  *
- * A large message has its own frame, which is encrypted with a faster cipher (gcm.h) and is not copied on its
- * way. The highest bit of its length marks such a frame. Each frame authenticates the number of preceding
- * frames of the other type.
+ * A large message has its own frame, which is encrypted in place with a faster cipher (gcm.h). The highest
+ * bit of the length field marks such a frame. The two types of frames use separate cipher streams. To keep
+ * their order from being changed, each frame authenticates the number of preceding frames of the other
+ * type.
  *
  * A side that has sent a request must keep reading. If it accepts no data for WIRE_PATIENCE, the sender's
  * kernel drops the connection (TCP_USER_TIMEOUT in tcp(7)). */
@@ -36,7 +37,9 @@ struct wire_secret {
 uint32_t wire_meant(const uint8_t hello[static WIRE_HELLO]);
 
 /* Performs the client's handshake for the mirror ID `to`. Takes ownership of `fd`, even on failure. Returns
- * NULL with `errno` set on failure; EACCES means that the peer has a different key. */
+ * NULL with `errno` set on failure; EACCES means that the peer has failed to prove that it has the key. A
+ * server that does not know the client's key closes the connection without an answer, so the client gets
+ * ECONNRESET. */
 struct wire *wire_call(int fd, const uint8_t secret[static WIRE_SECRET], uint32_t to);
 /* Performs the server's handshake with a client that has one of the `known` keys, whose index is stored in
  * `*ret_which`. Ownership and errors are as for wire_call(). */
@@ -58,8 +61,8 @@ uint8_t *wire_large_buffer(struct wire *w);
 /* Sends the buffered messages, and then the first `n` bytes of that buffer, which is overwritten. The peer
  * must have announced that it accepts large messages. The return value is as for wire_flush(). */
 int wire_send_large(struct wire *w, uint8_t tag, size_t n);
-/* Returns true if the last megabyte was sent so quickly that a large message would not make this node appear
- * unresponsive. */
+/* Returns true if the last megabyte was sent quickly. Large messages should be used only then: on a slow
+ * connection, one takes so long to arrive that this node would appear unresponsive. */
 bool wire_is_fast(const struct wire *w);
 /* Sends the buffered messages. Returns 0, or the negative errno of the connection's first failure. */
 int wire_flush(struct wire *w);

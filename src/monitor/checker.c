@@ -16,13 +16,15 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define SILENT_TICKS_MAX 4    /* Ticks without a packet until the process counts as hung. */
+/* haven-checker is killed as hung if it sends no packet for this many timer ticks (CHECKER_TICK_MS). */
+#define SILENT_TICKS_MAX 4
 #define LEAVE_MS         1000 /* Time that the process has to exit after its socket is closed. */
 #define CHECKS_IN_A_TURN 64
 
 static const span retry_least = {100 * 1000};
 static const span retry_most = {10 * 1000 * 1000};
-static const span lived_well = {60 * 1000 * 1000}; /* After running this long, the restart delay is reset. */
+/* If the process ran at least this long before it exited, the restart delay returns to `retry_least`. */
+static const span lived_well = {60 * 1000 * 1000};
 
 /* The socket to one haven-checker process. It is freed one event loop iteration after it is closed. */
 struct link {
@@ -363,8 +365,8 @@ static void take_report(struct checker *c, const struct packet *p)
         give_result(c, w, changed);
 }
 
-/* Processes a batched report of an unchanged result. The report is ignored if a newer one has overtaken it,
- * or if the check has been replaced. */
+/* Processes one entry of a batch of "result unchanged" reports. Batches are sent with a delay, so the entry
+ * is ignored if a newer report for the check has already arrived, or if the check has been replaced. */
 static void take_steady(struct checker *c, const struct steady *s)
 {
         struct wanted *w = table_find(&c->wanted, s->id);
@@ -537,7 +539,8 @@ static int wanted_new(uint32_t id, const struct config_check *check, struct want
 static int wanted_replace(struct checker *c, struct wanted *w, span interval)
 {
         struct wanted *old = table_take(&c->wanted, w->id);
-        /* START replaces the check, so no STOP is needed. */
+        /* If a STOP packet for this ID is still pending, cancel it. The coming START packet replaces the old
+         * check anyway. */
         struct wanted *stopping = table_take(&c->stopping, w->id);
 
         w->there = stopping != NULL || (old != NULL && old->there);
@@ -559,8 +562,8 @@ static int wanted_replace(struct checker *c, struct wanted *w, span interval)
         return table_put(&c->wanted, w->id, w);
 }
 
-/* Schedules a START packet with a new generation, so that reports about the previous definition are
- * ignored. */
+/* Schedules a START packet for the check. The check gets a new generation number, which haven-checker repeats
+ * in its reports, so that late reports about the previous definition can be recognized and ignored. */
 static void tell_again(struct checker *c, struct wanted *w)
 {
         w->told = false;
@@ -597,9 +600,11 @@ static void stop_in(struct checker *c, uint32_t id)
 
         if (w == NULL)
                 return;
-        saved_due(c); /* Drop the saved state, which is outdated once the check runs elsewhere. */
-        /* Send no STOP if the process never had the check, or if the table is full. Reports about a stopped
-         * check are ignored anyway. */
+        /* Rewrite the file of saved states without this check. Its state would be wrong later, because
+         * another node may run the check in the meantime. */
+        saved_due(c);
+        /* Queue a STOP packet only if a running haven-checker knows the check. If `stopping` has no room, the
+         * packet is omitted. That is safe, because reports about a stopped check are ignored. */
         if (c->child == NULL || !w->there || table_put(&c->stopping, id, w) != 0)
                 wanted_free(w);
         checker_settle(c);

@@ -28,20 +28,21 @@ struct check_result {
         bool blind;
         instant since;      /* When the check entered this state. */
         instant at;         /* Time of the last probe, or INSTANT_LONG_AGO if none has been reported. */
-        enum reason reason; /* Outcome of the latest probe. */
-        int detail;         /* Its meaning depends on `reason` (reason.h). */
-        span took;          /* Duration of the latest probe. */
-        instant told;       /* When a trap check last received a message, or zero. */
-        int failures;       /* Consecutive failures that haven-checker has counted. */
-        const char *said;   /* Further details from the probe, or NULL. Valid only during the call. */
+        enum reason reason; /* The reason code of the latest probe, such as a refused connection. */
+        int detail;   /* A number that goes with `reason`, such as an errno or an HTTP status (reason.h). */
+        span took;    /* Duration of the latest probe. */
+        instant told; /* When a trap check last received a message, or zero. */
+        int failures; /* Consecutive failures that haven-checker has counted. */
+        const char *said; /* Further details from the probe, or NULL. Valid only during the call. */
         /* A message for the operator, such as "http://10.0.0.111/: unexpected status 503, expected 200-399".
          * Valid only during the call. */
         const char *text;
 };
 
-/* Called from the event loop whenever the state or the reason changes, after the first probe, and
- * periodically if nothing changes. It is called from within checker_start() only if the process cannot be
- * started. The callback may start and stop checks, but must not free the checker. */
+/* Receives the result of a check. The function is called after the first probe, whenever the state or the
+ * reason changes, and periodically while nothing changes. It is normally called from the event loop. The
+ * exception is that checker_start() calls it directly if haven-checker cannot be started. The callback may
+ * start and stop checks, but must not free the checker. */
 typedef void check_result_fn(void *user, uint32_t id, const struct check_result *result);
 
 /* Creates a checker without starting the process. `program` is the absolute path of haven-checker. Returns 0
@@ -61,12 +62,14 @@ void checker_free(struct checker *c);
  * failure to start the process is not returned here, but is reported as an unknown result with
  * REASON_NO_CHECKER. The call takes a few microseconds, regardless of the number of checks. */
 int checker_start(struct checker *c, uint32_t id, const struct config_check *check);
-/* Restores the last message that a trap check received where it ran before. The arguments are the fields of
- * an earlier struct check_result. Call this directly after checker_start(). A newer message is not
- * overwritten. A restarted haven-checker receives the message again automatically. */
+/* Gives a trap check the last message that it had received before a restart or on another node. `told`,
+ * `detail` and `said` are the fields of the same names in an earlier struct check_result. Call this directly
+ * after checker_start(). If the check already has a newer message, the call has no effect. If haven-checker
+ * is restarted, this module passes the message to the new process automatically. */
 void checker_remember(struct checker *c, uint32_t id, instant told, int detail, const char *said);
-/* Requests a separate result for each of the first `failures` consecutive failures, for callers that count
- * them. The default is 0. */
+/* Makes the check report each failed probe individually, until `failures` probes in a row have failed.
+ * Otherwise repeated failures with the same reason are reported only occasionally, so a caller could not
+ * count them. The default is 0. */
 void checker_count(struct checker *c, uint32_t id, int failures);
 /* Stops a check. No further result is reported for it. An unknown `id` is ignored. */
 void checker_stop(struct checker *c, uint32_t id);
@@ -85,15 +88,17 @@ int checker_save(struct checker *c, const char *path);
 void checker_keep(struct checker *c, const char *path);
 /* Loads the saved check states. Call this before checker_start().
  *
- * A check with the same ID and target resumes from its saved state, which checker_result() returns at once.
- * This requires that the check is started within 15 s (or its interval, if longer) after the state was last
- * current. Otherwise the state may be outdated, and the check begins as unknown.
+ * A check that is then started with the same ID and the same settings (apart from its timing) resumes from
+ * its saved state, which checker_result() returns at once. The saved states expire 15 s after the file's
+ * timestamp, or after the check's interval if that is longer. A check that is started later than that begins
+ * as unknown.
  *
  * Returns 0, -ENOENT, -ESTALE if the file is from another boot, or -EBADMSG if it is invalid. On error, no
  * saved state is used. */
 int checker_load(struct checker *c, const char *path);
-/* Discards the saved state of a check if it contradicts `fails`, which is a more recent result from
- * elsewhere. Call this before checker_start(). */
+/* Discards the loaded state of a check if the caller has more recent information that contradicts it. `fails`
+ * is true if the caller knows that the check is down, and false if it is not down. Call this after
+ * checker_load() and before checker_start(). */
 void checker_doubt(struct checker *c, uint32_t id, bool fails);
 
 /* Returns the process ID of haven-checker, or 0 if it is not running. */

@@ -22,8 +22,10 @@ struct wanted {
         instant at;
         struct outcome *past; /* The last trap message, or NULL. Owns its `said` string. */
         int count;            /* Number of consecutive failures that are reported individually. */
-        bool told;            /* The process has this generation of the check. */
-        bool there;           /* The process has this or an earlier generation. */
+        bool told;            /* The current definition of the check has been sent to haven-checker. */
+        /* haven-checker has been sent this or an earlier definition, so stopping the check requires a STOP
+         * packet. */
+        bool there;
 };
 
 /* A state that a previous haven-core process saved. It is kept until its check is started. */
@@ -46,7 +48,9 @@ struct checker {
 
         /* Checks with a `user` setting belong to a second checker, which has its own process. */
         struct checker *as_users; /* NULL until it is first needed. */
-        struct checker *owner; /* Set in the second checker: the first one, which saves the states of both. */
+        /* In the second checker, points to the first one, which saves the states of both. NULL in the first
+         * checker. */
+        struct checker *owner;
 
         /* The haven-checker process. `child` is NULL if none is running. */
         struct child *child;
@@ -55,8 +59,10 @@ struct checker {
         int silent_ticks;
         uint64_t tick_ms; /* CHECKER_TICK_MS, except in tests. */
 
-        uv_timer_t *timer; /* Detects a hung process, or delays its restart. */
-        span retry_after;  /* Restart delay, which doubles after each failure. */
+        /* While the process runs, this timer detects a hang. After the process has exited, it delays the
+         * restart. */
+        uv_timer_t *timer;
+        span retry_after; /* Restart delay, which doubles after each failure. */
 
         char keep_path[512];    /* Path from checker_keep(), or empty. */
         uv_timer_t *keep_timer; /* Runs while there are unsaved changes. */

@@ -30,7 +30,8 @@
  * or for an upgrade. A check with a longer interval remains valid for that interval. */
 static const span good_for = {15 * 1000 * 1000};
 
-/* The boot ID is needed because an `instant` counts from boot, and is meaningless in another boot. */
+/* Reads the kernel's boot ID, which is stored with the saved states. The saved times (`instant`) count from
+ * boot, so the file must not be used after a reboot. Returns 0 or a negative errno. */
 static int read_boot_id(char id[static BOOT_ID_SIZE + 1])
 {
         ssize_t n = file_read("/proc/sys/kernel/random/boot_id", id, BOOT_ID_SIZE + 1);
@@ -223,6 +224,7 @@ int checker_load(struct checker *c, const char *path)
                 saved_free(c);
         else
                 text_copy(c->saved_path, sizeof(c->saved_path), path);
-        c->saved_others = true; /* Some of the saved checks may not be started again. */
+        /* Have the file rewritten, because it may list checks that this haven-core never starts. */
+        c->saved_others = true;
         return r;
 }

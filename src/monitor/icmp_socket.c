@@ -7,7 +7,7 @@
 #include <string.h>
 #include <sys/socket.h>
 
-/* Holds more than 100 ms of replies at 50,000 requests per second. */
+/* Size of the socket buffers. It holds more than 100 ms of replies at 50,000 requests per second. */
 #define BUFFER_SIZE (8 * 1024 * 1024)
 
 /* Filters a raw socket so that it receives only echo replies. */

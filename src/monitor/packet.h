@@ -20,12 +20,14 @@
 /* The argument of a haven-checker that runs the command checks with a `user` setting, and no other checks. */
 #define CHECKER_AS_USERS "--as-users"
 
-/* Returns true if the check has a `user` setting, and therefore needs that process. */
+/* Returns true if the check is a command with a `user` setting. Such a check must run in the haven-checker
+ * process that is started with CHECKER_AS_USERS. */
 bool check_names_user(const struct config_check *check);
 
 enum packet_type { PACKET_START = 1, PACKET_STOP, PACKET_REPORT, PACKET_BEAT, PACKET_STEADY };
 
-/* A report that a check was probed again, and only the times differ from its last REPORT. */
+/* A short report that a check was probed again with the same result as in its last REPORT. Only the duration
+ * and the time of the probe are new. */
 struct steady {
         uint32_t id;
         uint32_t generation;
@@ -34,6 +36,7 @@ struct steady {
 };
 #define STEADY_MAX 64 /* Entries per packet, limited to keep haven-core's event loop responsive. */
 
+/* A decoded packet. The comment on each field names the packet types that use the field. */
 struct packet {
         enum packet_type type;
         uint32_t id;            /* START, STOP, REPORT */
@@ -44,7 +47,7 @@ struct packet {
         /* REPORT: the latest probe. START: the outcome to resume from. `outcome.said` is unused. */
         struct outcome outcome;
         char said[SAID_TEXT]; /* The text of the outcome, or empty. */
-        int count;            /* START: consecutive failures to report individually. */
+        int count;            /* START: report every failed probe until this many have failed in a row. */
         instant at;           /* REPORT: when the probe ended. */
         size_t steady_count;  /* STEADY */
         struct steady steady[STEADY_MAX];
@@ -57,6 +60,7 @@ int checker_packet_decode(const uint8_t *bytes, size_t size, struct packet *ret_
 
 struct reader;
 struct writer;
-/* Encode and decode a check's state, both for packets and for the file of saved states. */
+/* put_verdict() encodes the state of a check, and get_verdict() decodes it. The format is used both in
+ * packets and in the file of saved states. */
 void put_verdict(struct writer *w, const struct verdict *v);
 void get_verdict(struct reader *r, struct verdict *v);

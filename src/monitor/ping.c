@@ -15,8 +15,12 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define TRIES             3  /* One lost packet must not cost a vote. */
-#define PACKETS_IN_A_TURN 64 /* Limited, because a raw socket gets all of the machine's echo replies. */
+/* Requests per target and query. There are several so that one lost packet does not cost the node the
+ * arbiter's vote. */
+#define TRIES 3
+/* Packets read per event loop iteration. The limit protects the loop, because a raw socket receives every
+ * echo reply that reaches the machine. */
+#define PACKETS_IN_A_TURN 64
 #define COOKIE_SIZE       16
 #define PACKET_SIZE       128
 
@@ -143,7 +147,8 @@ static void ask_send(struct ask *ask)
                 memcpy(echo.cookie, ask->cookie, COOKIE_SIZE);
                 if (ip->family == AF_INET)
                         echo.checksum = icmp_checksum(&echo, sizeof(echo));
-                /* Treat a target without a route as not replying. It may have a route at the next attempt. */
+                /* Ignore a send error, such as a missing route. The target then simply does not reply, and
+                 * the next attempt may succeed. */
                 (void)sendto(door->fd, &echo, sizeof(echo), MSG_DONTWAIT | MSG_NOSIGNAL,
                              (struct sockaddr *)&to, size);
         }
@@ -295,8 +300,8 @@ int pinger_ask(struct pinger *p, const struct ip *targets, size_t n, span timeou
         ask = calloc(1, sizeof(*ask));
         if (ask == NULL)
                 return -ENOMEM;
-        /* This fails only early in boot, before the kernel has enough entropy. A reply could then be forged,
-         * so no request is sent. */
+        /* getrandom() fails only early in boot, before the kernel has enough entropy. Without a random
+         * cookie, a reply could be forged, so no request is sent. */
         if (getrandom(ask->cookie, COOKIE_SIZE, GRND_NONBLOCK) != COOKIE_SIZE ||
             getrandom(&ask->id, sizeof(ask->id), GRND_NONBLOCK) != sizeof(ask->id)) {
                 free(ask);

@@ -30,7 +30,8 @@ typedef void ping_fn(void *user, const struct ping_answer *answer);
 
 /* Returns 0 or -ENOMEM. */
 int pinger_new(uv_loop_t *loop, struct pinger **ret_pinger);
-/* Cancels the pending queries without calling their callbacks. The event loop must run once more. */
+/* Cancels the pending queries without calling their callbacks, and frees the pinger. Afterwards the event
+ * loop must run once more, so that libuv can close the handles. */
 void pinger_free(struct pinger *p);
 
 /* Starts a query. `on_answer` is called exactly once from the event loop: at the first reply, or with `any`

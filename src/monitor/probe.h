@@ -31,7 +31,9 @@ struct ending {
         int detail;           /* Its meaning depends on `reason`; 0 if unused. */
         char said[SAID_TEXT]; /* Details for the operator, or empty. Set with ending_say(). */
         instant told;         /* When the last trap arrived (its status is in `detail`), or zero. */
-        /* No result: the type's other implementation must take over this probe and all later ones. */
+        /* The probe has no result, because the built-in implementation of the check type cannot handle the
+         * response. The implementation in the shared object (libcurl, for `http`) must repeat this probe and
+         * perform all later ones. */
         bool elsewhere;
 };
 
@@ -44,8 +46,9 @@ typedef void probe_done_fn(void *user, const struct ending *ending);
 struct probe; /* Defined separately by each check type. */
 
 struct probe_kind {
-        /* Returns true if this implementation supports the check. Otherwise the type's other implementation
-         * is used. If NULL, all checks are supported. */
+        /* Returns true if this implementation supports the check. Some check types have two implementations:
+         * a small built-in one, and a complete one in a shared object. The complete one is used if this
+         * function returns false. If the pointer is NULL, all checks are supported. */
         bool (*suits)(const struct config_check *check);
         /* Creates the state that all checks of the type share, when the first one runs. `open` and `close`
          * may be NULL. */
@@ -56,9 +59,9 @@ struct probe_kind {
          * Returns 0, or a negative errno if the probe could not be started; `on_done` is then not called. */
         int (*begin)(void *shared, const struct probe_house *house, const struct config_check *check,
                      probe_done_fn *on_done, void *user, struct probe **ret_probe);
-        /* Aborts and frees the probe without calling `on_done`, at its timeout or because the check is
-         * stopped. Stores in `ret_ending`, which the caller has zeroed, what the probe was still waiting
-         * for. */
+        /* Aborts and frees the probe without calling `on_done`. This is called when the probe times out or
+         * the check is stopped. Stores in `ret_ending` the result to report for a timeout, which usually says
+         * what the probe was still waiting for. The caller has zeroed `ret_ending`. */
         void (*cut)(struct probe *probe, struct ending *ret_ending);
         /* Returns true if the probe is still connecting, so that another address of the host can be tried
          * instead. NULL if the type does not support this. */
@@ -85,7 +88,8 @@ extern const struct probe_kind probe_tcp, probe_icmp, probe_command, probe_local
  * 0, or logs the cause and returns a negative errno. */
 int probe_kind_find(const struct config_check *check, const char *object_dir,
                     const struct probe_kind **ret_kind);
-/* Like probe_kind_find(), but always returns the implementation in the shared object. This is the fallback
- * for a type that has two. */
+/* Like probe_kind_find(), but skips the built-in implementation of the check type and returns the one in the
+ * shared object. Used when the built-in implementation has given up on a check (`elsewhere` in struct
+ * ending). */
 int probe_kind_find_other(const struct config_check *check, const char *object_dir,
                           const struct probe_kind **ret_kind);

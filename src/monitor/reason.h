@@ -46,8 +46,9 @@ struct outcome {
         enum reason reason;
         int detail; /* Its meaning depends on `reason`; 0 if unused. */
         span took;
-        const char *said; /* Printable details, or NULL. The enclosing object defines the ownership. */
-        instant told;     /* When the last trap arrived, or zero. */
+        /* Printable details, or NULL. The struct that contains this outcome specifies who owns the string. */
+        const char *said;
+        instant told; /* When the last trap arrived, or zero. */
         /* Consecutive failures, including this one. A probe that could not be performed leaves the count
          * unchanged. */
         int failures;

@@ -52,7 +52,9 @@ bool verdict_step(struct verdict *v, int rise, int fall, enum finding finding, i
         if (next == v->state)
                 return false;
         if (next == VERDICT_UNKNOWN)
-                v->known = 0; /* Results from before the gap say nothing about the current state. */
+                /* Discard the history. The service could not be probed for a while, so the earlier results
+                 * say nothing about its current state. */
+                v->known = 0;
         v->state = next;
         v->since = now;
         return true;

@@ -10,7 +10,9 @@
 #define CLUSTER_AT  48
 #define EPOCH       ((1ULL << NODE_AT) - 1)
 #define NUMBER_BITS 24
-#define AUTHOR_BITS 6 /* The low bits of an epoch's number, which are constant within a term. */
+/* The low bits of an epoch's number hold the index of the leader that issued it (next_epoch()). The key omits
+ * them, because all epochs of a term normally come from one leader. */
+#define AUTHOR_BITS 6
 
 uint64_t claim_read(const char *text)
 {

@@ -1,12 +1,13 @@
-/* A claim is the 8-byte key with which haven-mount reserves a disk. The key identifies the node and its
- * assignment of the group. A node that was declared failed and then resumes can therefore see that another
- * node has a newer claim.
+/* A claim is the 8-byte key with which haven-mount reserves a disk. The key identifies the node, and the
+ * assignment of the group to that node. By comparing keys, a node that was declared failed and then resumes
+ * can see that the group has since been assigned to another node. The fields of the key and their widths in
+ * bits are:
  *
- *     cluster 16 bits | node 4 | term 20 | number in the term 24
+ *     cluster 16 | node 4 | term 20 | number in the term 24
  *
- * The term and the number form the epoch in which the group was assigned to the node (docs/safety.md, 5).
- * Each owner has a higher epoch than all earlier owners, even after a reboot. The term increases only with an
- * election, so 20 bits are enough. */
+ * The term and the number together are the epoch, which identifies one assignment of the group
+ * (docs/safety.md, 5). Each assignment has a higher epoch than all earlier ones, even after a reboot. The
+ * term increases only with a leader election, so 20 bits are enough. */
 #pragma once
 
 #include <stdbool.h>

@@ -17,16 +17,18 @@
 #include <unistd.h>
 
 #define PROGRAM   "/sbin/cryptsetup"
-#define WRONG_KEY 2  /* Exit status of cryptsetup. */
+#define WRONG_KEY 2  /* The exit status with which cryptsetup reports a wrong key. */
 #define WORDS_MAX 64 /* Maximum number of arguments in `key-command`. */
 #define RETEST_S  60 /* Delay before an inconclusive key test is repeated. */
 #define TEST_NICE 5
 
-/* The last test of a key file, as stored in the run directory. It contains no part of the key. */
+/* The result of the last test of a key file. It is cached in the run directory, because the test is
+ * expensive, and is reused while `input` is unchanged. It contains no part of the key. */
 struct key_test {
         struct {
                 uint64_t device, inode, size, changed_s, changed_ns; /* Identify the key file. */
-                /* Contains the key slots of LUKS1, or the checksum of the LUKS2 metadata. */
+                /* The start of the device. It changes when keys are added or removed, because it contains the
+                 * key slots of LUKS1, or the checksum of the LUKS2 metadata. */
                 uint8_t header[CRYPT_HEADER];
         } input;
         int64_t time_s;
@@ -113,9 +115,9 @@ void crypt_open(const struct work *w, const char *name)
              w->device, said[0] ? said : "cryptsetup printed no error message");
 }
 
-/* Prepares for a key test. Deriving a key can take seconds and a gigabyte of memory. The node therefore runs
- * one test at a time, and the test is the first process to be killed if memory runs out. Returns the
- * descriptor of the lock, or -1. */
+/* Limits the impact of the key test that follows, because deriving a key can take seconds and a gigabyte of
+ * memory. Lowers this process's priority, makes it the first to be killed if memory runs out, and takes a
+ * lock so that the node runs only one test at a time. Returns the descriptor of the lock, or -1. */
 static int begin_key_test(const struct work *w)
 {
         char path[PATH_MAX];
@@ -135,8 +137,8 @@ static int begin_key_test(const struct work *w)
         return fd;
 }
 
-/* Tests the key. With --disable-locks, cryptsetup does not repair a damaged header, and so never writes to
- * the device. */
+/* Tests whether the key file unlocks the device, without opening the device. --disable-locks keeps cryptsetup
+ * from repairing a damaged header, so the test never writes to a device that another node may be using. */
 static void run_key_test(const struct work *w, struct key_test *test)
 {
         char *argv[] = {PROGRAM,
@@ -173,8 +175,8 @@ bool crypt_key_works(const struct work *w, const uint8_t header[static CRYPT_HEA
         struct stat st;
         struct key_test last;
 
-        /* haven-core itself reports a missing file or program. Reading a pipe or a socket could consume the
-         * key. */
+        /* Skip the test if the key file or cryptsetup is missing, because haven-core reports that itself.
+         * Also skip it if the key comes from a pipe or a socket, because reading could consume the key. */
         if (stat(w->key, &st) == -1 || !S_ISREG(st.st_mode) || access(PROGRAM, X_OK) == -1)
                 return true;
         struct key_test test = {.input = {.device = st.st_dev,
@@ -188,7 +190,7 @@ bool crypt_key_works(const struct work *w, const uint8_t header[static CRYPT_HEA
                 test = last;
         } else {
                 run_key_test(w, &test);
-                /* On failure, the test is repeated next time. */
+                /* If the result cannot be cached, the test is simply repeated next time. */
                 (void)file_replace(path, &test, sizeof(test), 0600);
         }
         text_format(said, SAID, "%.*s", SAID - 1, test.said);

@@ -7,7 +7,7 @@
 #include <time.h>
 #include <unistd.h>
 
-#define BLOCK 4096 /* A valid O_DIRECT size on any disk. */
+#define BLOCK 4096 /* Size of each read. It is valid for O_DIRECT on any disk. */
 
 /* Offsets in the superblock, which begins at byte 1024. */
 enum {

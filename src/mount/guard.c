@@ -41,8 +41,10 @@ static bool is_shut_out(const struct work *w)
 
 enum sight { WRITTEN, STILL, UNMOUNTED };
 
-/* Watches the MMP block for longer than its update interval, to see whether another host is still writing
- * it. */
+/* Finds out whether another host is still using the file system. Waits for longer than the update interval of
+ * the multiple mount protection (MMP) block, and then compares the block with `before`. Returns WRITTEN if
+ * the block has changed or cannot be read, STILL if it has not changed, and UNMOUNTED if the host has
+ * unmounted the file system meanwhile. */
 static enum sight watch(int device, const struct ext *before)
 {
         struct ext now;
@@ -55,15 +57,18 @@ static enum sight watch(int device, const struct ext *before)
         return now.sequence == before->sequence && now.time == before->time ? STILL : WRITTEN;
 }
 
-/* Clears the MMP marker that a failed host has left. This requires both that the cluster has proof that the
- * host is off, and that the MMP block no longer changes. A SCSI reservation makes both conditions
- * unnecessary. */
+/* Handles a file system whose MMP block says that a host still has it mounted. Exits with an error if that
+ * host is still writing the block. Otherwise clears the marker if the host is known to be unable to write, so
+ * that the mount does not have to wait for the kernel's own MMP check. The host is known to be unable to
+ * write if a SCSI reservation excludes it, or if the cluster has proof that it is off and the block has
+ * stopped changing. */
 static void free_from_dead(const struct work *w, int device, const struct ext *e)
 {
         char said[SAID];
         char *argv[] = {"/sbin/tune2fs", "-f", "-E", "clear_mmp", (char *)w->source, NULL};
 
-        /* A host that the reservation excludes cannot write, so there is no need to watch. */
+        /* If a SCSI reservation excludes the other host, that host cannot write, so skip the wait for a
+         * change of the MMP block. */
         enum sight sight = is_shut_out(w) ? STILL : watch(device, e);
         if (sight == UNMOUNTED)
                 return;
@@ -72,7 +77,8 @@ static void free_from_dead(const struct work *w, int device, const struct ext *e
                      "%s is mounted on host %s, which is still writing to it; unmount it on that host first",
                      w->device, e->owner);
         if (!is_shut_out(w) && !names_host(w->gone, e->owner)) {
-                /* Leave the marker in place. The kernel then performs its own, slower MMP check. */
+                /* There is no proof that the host is off, so leave the marker in place. The kernel then
+                 * performs its own, slower MMP check when mounting. */
                 fprintf(stderr,
                         "%s was not unmounted cleanly by %s; the kernel is checking whether the file system is still in use\n",
                         w->device, e->owner);

@@ -36,9 +36,10 @@ static ino_t namespace_of(pid_t pid)
         return stat(path, &st) == 0 ? st.st_ino : 0;
 }
 
-/* Returns the mounts of `device` in the namespace of `pid`. The result is valid until the next call. It is
- * cached, because most processes share one namespace with a long mount table. The caller's own table is used
- * for the caller's namespace, because a process in a chroot sees only a part of it. */
+/* Returns the mounts of `device`, and the mounts below them, in the mount namespace of process `pid`. The
+ * result is valid until the next call. It is cached, because most processes share one namespace with a long
+ * mount table. If `pid` is in the same namespace as haven-mount, the function reads haven-mount's own mount
+ * table, because `pid` may be in a chroot and see only a part of it. */
 static const struct subtree *view_of(pid_t pid, dev_t device)
 {
         static struct subtree last;
@@ -77,8 +78,9 @@ static bool holds_descriptor(pid_t pid, const struct subtree *v)
         return found;
 }
 
-/* Returns true if the file is inside a submount. The path must match too, because other users of the
- * submount's file system do not count: it may be a bind mount of /usr. */
+/* Returns true if the file `path` on `device` lies in one of the mounts of `v`. The device number alone is
+ * not enough. A mount in `v` may be a bind mount of /usr, for example, and processes that use /usr by its
+ * normal path do not keep that mount busy. */
 static bool is_in_submount(const struct subtree *v, dev_t device, const char *path)
 {
         for (size_t i = 0; v && i < v->count; i++)
@@ -87,8 +89,8 @@ static bool is_in_submount(const struct subtree *v, dev_t device, const char *pa
         return false;
 }
 
-/* Returns true if the process has mapped a file from there, such as its executable or a library. `v` may be
- * NULL. */
+/* Returns true if the process has a memory-mapped file, such as its executable or a library, on `device` or
+ * in one of the mounts of `v`. `v` may be NULL. */
 static bool holds_mapping(pid_t pid, dev_t device, const struct subtree *v)
 {
         char path[PROC_PATH], line[PATH_MAX + 128];
@@ -273,8 +275,9 @@ size_t holders_apart(dev_t device, struct holder ret_list[static HOLDERS_MAX])
         return count;
 }
 
-/* Enters the namespace and unmounts one mount. Must run in a child process, because the change is permanent.
- * Returns a positive errno or 0. */
+/* Enters the mount namespace and the root directory of another process, and unmounts one mount of `v` there.
+ * This must run in a child process, because the caller could not return to its own namespace and root.
+ * Returns 0 or a positive errno. */
 static int unmount_in(int namespace, int root, const struct subtree *v)
 {
         char failed[PATH_MAX];

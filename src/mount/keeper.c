@@ -17,9 +17,10 @@
 #include <unistd.h>
 
 #define LOOK       500000 /* Microseconds between checks of a reservation. */
-#define LEASE_LOOK 250000 /* Microseconds between disk heartbeats, which other machines watch for. */
+#define LEASE_LOOK 250000 /* Microseconds between two writes of the disk heartbeat. */
 #define LOCK_TRIES 5
-#define END_MAX    20 /* Tenths of a second to wait for the keeper to exit. Longer means a hung disk. */
+/* Tenths of a second to wait for the keeper to exit. A keeper that takes longer is blocked on a hung disk. */
+#define END_MAX 20
 
 void claim_take(const struct work *w)
 {
@@ -58,14 +59,18 @@ static void __attribute__((noreturn)) keep(const struct work *w)
 
         setsid();
         (void)!chdir("/");
-        close_range(3, ~0U, 0); /* This includes the parent's lock on the record. */
+        /* Close all inherited descriptors. One of them holds the parent's lock on the resource's state file,
+         * which the keeper must not keep. */
+        close_range(3, ~0U, 0);
         int null = open("/dev/null", O_RDWR);
         for (int fd = 0; fd < 3; fd++)
                 dup2(null, fd);
         int lock = open_lock(w), n = snprintf(pid, sizeof(pid), "%d\n", getpid());
         for (int i = 0; lock != -1 && flock(lock, LOCK_EX | LOCK_NB) == -1; i++) {
                 if (i == LOCK_TRIES)
-                        _exit(1); /* Another keeper is running. A mere test of the lock is brief. */
+                        /* Another keeper holds the lock. The retries above rule out is_free(), which holds
+                         * the lock only for a moment. */
+                        _exit(1);
                 usleep(LOOK / LOCK_TRIES);
         }
         if (lock == -1 || ftruncate(lock, 0) == -1 || pwrite(lock, pid, (size_t)n, 0) != n)

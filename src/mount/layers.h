@@ -39,8 +39,8 @@ bool crypt_is_wanted(const struct work *w);
 void crypt_open(const struct work *w, const char *name);
 #define CRYPT_HEADER 1024
 /* Tests the key file without unlocking the device. Returns false, with the reason in `said`, if the key would
- * not work. `header` is the beginning of the device. The result is reused until the key file or the header
- * changes. */
+ * not work. `header` is the beginning of the device. A conclusive result is reused until the key file or the
+ * header changes. An inconclusive test is repeated after a minute. */
 bool crypt_key_works(const struct work *w, const uint8_t header[static CRYPT_HEADER], char said[static SAID]);
 bool crypt_close(const char *name, char said[static SAID]);
 
@@ -54,13 +54,14 @@ const char *layers_name(dev_t number, char text[static NAME_MAX]);
 dev_t layers_neighbour(dev_t of, const char *which, size_t i);
 /* Returns true if the device is an LVM volume. */
 bool layers_is_volume(dev_t number);
-/* If haven has opened a LUKS mapping on the disk or volume `w->number`, sets `w->source` and `w->number` to
- * that mapping. */
+/* Checks whether haven has already opened a LUKS mapping on the disk or volume `w->number`. If so, sets
+ * `w->source` and `w->number` to that mapping. Otherwise sets `w->source` to the configured device. */
 void layers_find(struct work *w);
 /* Activates the volume and opens the LUKS device, as far as they are configured. */
 void layers_open(struct work *w, const struct volume *v);
-/* Closes all layers and sets `w->number` to the underlying disk. Fails if the LUKS mapping is in use. If a
- * volume is in use and stays active, this is only reported. */
+/* Closes the LUKS mapping and deactivates the logical volume, and sets `w->number` to the underlying disk.
+ * Fails if the LUKS mapping is still in use. A volume that is still in use stays active, which is reported
+ * but is not a failure. */
 void layers_close(struct work *w);
 
 /* Describes in `text` the mapped device on top of `number`, and what the operator should do about it. Returns

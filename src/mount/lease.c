@@ -12,10 +12,16 @@
 #include <string.h>
 #include <unistd.h>
 
-#define BLOCK       4096
-#define BLANK       (1 << 20) /* Every file system has data within this many bytes. */
-#define SILENT      1250000   /* Microseconds without a heartbeat until its writer counts as gone. */
-#define OTHERS_COME 300000 /* Microseconds to wait for the write of a machine that claims it concurrently. */
+#define BLOCK 4096
+/* A partition counts as blank if this many bytes at its start are zero. Every file system has data in that
+ * range. */
+#define BLANK (1 << 20)
+/* A machine whose heartbeat has not changed for this many microseconds is assumed not to use the disk any
+ * more. */
+#define SILENT 1250000
+/* After writing its claim, a node waits this many microseconds and rereads it, to detect a machine that
+ * claims the disk at the same time. */
+#define OTHERS_COME 300000
 
 static const uint8_t magic[8] = {'H', 'A', 'V', 'E', 'N', 'L', 'S', 'E'};
 
@@ -143,8 +149,9 @@ void lease_take(const struct work *w)
         close(fd);
 }
 
-/* The heartbeat is written without O_SYNC. Other machines see it as soon as it is in the disk's cache, and
- * waiting for a flush on a busy disk would look like missed heartbeats. */
+/* Writes the next heartbeat, unless another machine has claimed the partition. The write does not use O_SYNC.
+ * Other machines see the heartbeat as soon as it is in the disk's cache, and waiting for a flush on a busy
+ * disk would look like missed heartbeats. */
 enum reservation_state lease_hold(const struct work *w, int *device, char who[static RESERVATION_WHO])
 {
         struct sign sign;
@@ -156,14 +163,17 @@ enum reservation_state lease_hold(const struct work *w, int *device, char who[st
                 claim_name(sign.claim, w->nodes, who, RESERVATION_WHO);
                 return RESERVATION_LOST;
         }
-        /* Foreign data is never overwritten. */
+        /* If the partition holds data that is not a heartbeat, it may have been put to another use, so do not
+         * overwrite it. */
         bool foreign = found == FOUND_OTHER && !lease_is_blank(*device);
         if (found != FOUND_ERROR && !foreign &&
             write_sign(*device, (struct sign){w->claim, sign.count + 1}) == 0)
                 return RESERVATION_OURS;
         if (*device > 0)
                 close(*device);
-        *device = 0; /* Reopen next time, because a disk that returns is a new device. */
+        /* Reopen the partition next time. A disk that disappears and returns is a new device, which the old
+         * descriptor cannot reach. */
+        *device = 0;
         return RESERVATION_UNKNOWN;
 }
 

@@ -9,9 +9,12 @@
 
 #include "mount/reservation.h"
 
-/* The counterparts of the functions in reservation.h, for the partition `w->lease`. `*device` keeps the
- * partition open between calls of lease_hold(), and is 0 if it is closed. The partition stays open because
- * udev runs its rules each time a writable descriptor of a disk is closed. */
+/* These functions acquire, renew and release the disk heartbeat on the partition `w->lease`. They behave like
+ * reservation_take(), reservation_hold() and reservation_give() in reservation.h.
+ *
+ * lease_hold() keeps the partition open between calls, and stores the descriptor in `*device` (0 if it is
+ * closed). It avoids closing the partition, because udev runs its rules each time a writable descriptor of a
+ * disk is closed. */
 void lease_take(const struct work *w);
 enum reservation_state lease_hold(const struct work *w, int *device, char who[static RESERVATION_WHO]);
 void lease_give(const struct work *w);

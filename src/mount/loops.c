@@ -24,9 +24,10 @@ static void read_line(const char *path, char *text, size_t size)
         text[n > 0 ? n - (text[n - 1] == '\n') : 0] = '\0';
 }
 
-/* Returns true if the backing file is on the subtree's own device. The path alone proves nothing, because the
- * loop device may have been set up in another mount namespace. A file on a submount does not count, because
- * its data does not belong to the resource. */
+/* Returns true if the loop device's backing file is on the file system that is to be unmounted (`s->device`).
+ * The file's path alone does not prove this, because the loop device may have been set up in another mount
+ * namespace. A file on another file system that is mounted below does not count, because its data does not
+ * belong to the resource. */
 static bool is_backed_by(const struct loop *loop, const struct subtree *s)
 {
         struct loop_info64 info;
@@ -36,7 +37,8 @@ static bool is_backed_by(const struct loop *loop, const struct subtree *s)
                 return false;
         if (info.lo_device == s->device)
                 return true;
-        /* Compare mount IDs, because each btrfs subvolume has its own device number. */
+        /* The device numbers differ, but the file may still be on this file system, because each btrfs
+         * subvolume has its own device number. Find the file's mount by its mount ID instead. */
         if (statx(AT_FDCWD, loop->file, AT_SYMLINK_NOFOLLOW | AT_STATX_DONT_SYNC, STATX_INO | STATX_MNT_ID,
                   &st) == -1 ||
             makedev(st.stx_dev_major, st.stx_dev_minor) != info.lo_device || st.stx_ino != info.lo_inode ||
@@ -76,7 +78,8 @@ void loops_each(const struct subtree *s, void (*found)(const struct loop *loop, 
                 const char *name = all.gl_pathv[i] + strlen(BLOCK);
                 text_format(loop.node, sizeof(loop.node), "/dev/%.*s", (int)strcspn(name, "/"), name);
                 read_line(all.gl_pathv[i], loop.file, sizeof(loop.file));
-                /* Do not query other loop devices, because their backing file might hang. */
+                /* Skip a loop device whose backing file is outside the mounts in `s`. Querying such a device
+                 * might hang on an unrelated file system. */
                 if (!subtree_has_path(s, loop.file))
                         continue;
                 loop.fd = open(loop.node, O_RDONLY | O_CLOEXEC);

@@ -90,7 +90,8 @@ static void record_lock(const struct work *w)
                         fail(AGENT_FAILED, "cannot lock %s: %s", w->record, strerror(errno));
 }
 
-/* Overwrites before truncating, so that haven-core never reads an empty file in between. */
+/* Writes the new content first and truncates the file afterwards, so that haven-core never reads an empty
+ * file in between. */
 void record_write(const char *text)
 {
         off_t n = (off_t)strlen(text);
@@ -119,7 +120,8 @@ static dev_t read_record(char *text, ssize_t n, uint64_t *ret_claim)
         *ret_claim = 0;
         if (sscanf(text, "%u:%u %" SCNx64 " %254[^\n]", &major, &minor, ret_claim, was) < 2)
                 return 0;
-        /* The recorded mapping has been closed, and another one may have its device number. */
+        /* The record names a device-mapper device whose UUID has changed. The recorded device has therefore
+         * been closed, and its number may belong to an unrelated device. */
         if (was[0] && strcmp(was, layers_identity(makedev(major, minor), is)) != 0)
                 return 0;
         return makedev(major, minor);
@@ -132,9 +134,9 @@ dev_t record_device(uint64_t *ret_claim)
         return read_record(text, pread(record, text, sizeof(text) - 1, 0), ret_claim);
 }
 
-/* Returns true if `other` is the record of another file system in the same group. A record is named
- * filesystem.GROUP.MOUNT-POINT, with underscores for slashes. Other groups are excluded, because their keys
- * are not comparable. */
+/* Returns true if the file name `other` is the record of another file system in the same group as the record
+ * `own`. A record is named filesystem.GROUP.MOUNT-POINT, with underscores for slashes. Records of other
+ * groups are excluded, because reservation keys can be compared only within one group. */
 static bool is_neighbor(const char *own, const char *other)
 {
         const char *point = strstr(own, "._");
@@ -184,8 +186,9 @@ static void read_disk(const struct work *w)
         free(block);
 }
 
-/* Verifies the claim that was recorded at mount time, regardless of the current settings. Restarts the keeper
- * if necessary. */
+/* Checks that this node still holds the SCSI reservation or disk heartbeat, and exits with a failure if
+ * another node has taken it. Uses the key that was recorded at mount time, because the settings may have
+ * changed since. Also restarts the keeper process if it is not running. */
 static enum reservation_state look_at_reservation(struct work *w)
 {
         char text[RECORD], who[RESERVATION_WHO];
@@ -223,8 +226,9 @@ static void look_at_faults(const struct work *w)
                               w->directory, atol(text));
 }
 
-/* Reports that the file system is not mounted, unless the device is still in use. After `umount -l`,
- * processes with open files can keep writing, so no other node may mount it. */
+/* Ends the monitor action for a file system that is not in the mount table. Normally exits with "not
+ * running". If the device is still in use, exits with a failure instead: after `umount -l`, processes with
+ * open files can keep writing, so no other node may mount the file system yet. */
 static void __attribute__((noreturn)) be_gone(const struct work *w)
 {
         char text[RECORD];
@@ -232,8 +236,9 @@ static void __attribute__((noreturn)) be_gone(const struct work *w)
         static struct holder list[HOLDERS_MAX];
         bool recorded = read_record(text, file_read(w->record, text, sizeof(text) - 1), &claim);
 
-        /* Without a record, the disk may be busy for a harmless reason, for example as a path of a multipath
-         * device. */
+        /* A busy disk counts as a failure only if haven has recorded a mount of it, or if a process or mount
+         * namespace is found that uses it. Otherwise the disk may be busy for a harmless reason, for example
+         * as a path of a multipath device. */
         if (w->number && !disk_is_free(w) &&
             (recorded || holders_left(w->number, list) > 0 || holders_apart(w->number, list) > 0))
                 fail(AGENT_FAILED,
@@ -242,8 +247,9 @@ static void __attribute__((noreturn)) be_gone(const struct work *w)
         exit(AGENT_NOT_RUNNING);
 }
 
-/* Detects a file system that the kernel has shut down, which is still listed as "rw". Reading an attribute
- * fails on such a file system. Unlike a write, it does not hang on one that is frozen for a snapshot. */
+/* Fails if the kernel has shut down the file system after an error. The mount table still lists such a file
+ * system as "rw", so the function tries to read an extended attribute, which fails with EIO. A test write is
+ * not used, because it would hang on a file system that is frozen for a snapshot. */
 static void look_at_shutdown(const struct work *w)
 {
         if (getxattr(w->directory, "user.haven", NULL, 0) == -1 && errno == EIO)

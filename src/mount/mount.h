@@ -19,15 +19,19 @@ struct work {
         /* The resource's state file for this boot. It is locked during a start or stop, and names the mounted
          * device. */
         const char *record;
-        const char *gone;  /* Space-separated nodes that are offline and known to hold no resources. */
+        /* The nodes that cannot be writing to the file system, space-separated: this node and the offline
+         * nodes. Empty unless the cluster has proof that the previous owner has stopped. */
+        const char *gone;
         const char *nodes; /* All nodes, space-separated and ordered by number. */
-        const char *owing; /* A previous owner that may still have it mounted, or empty. */
+        /* The node that ran the group before and may still have the file system mounted, or empty. */
+        const char *owing;
         const char *lease; /* The partition for the disk heartbeat (lease.h), or empty. */
         uint64_t claim;    /* The key for the reservation or disk heartbeat (claim.h), or 0 for neither. */
         const char *key;   /* The LUKS key file, or empty. */
         const char *key_command; /* A command that prints the key, one argument per line, or empty. */
         const char *managed;     /* The mount points of other groups, one per line. */
-        /* Device number of `source`, or of the layer below while that is closed. 0 if unknown. */
+        /* Device number of `source`. While the LUKS mapping or the volume is closed, the number of the device
+         * below it. 0 if unknown. */
         dev_t number;
 };
 
@@ -47,9 +51,10 @@ void stop(struct work *w);
  * and swap. A disk that has disappeared counts as free, because it cannot be written. */
 bool disk_is_free(const struct work *w);
 
-/* Checks without side effects whether a start would work, and exits if not. A device or mount point that
- * "comes later" is provided by a resource that starts earlier, and is not examined. If `test_key` is set, the
- * LUKS key file is tested too. */
+/* Checks without side effects whether a start would work, and exits with a failure if not.
+ * `device_comes_later` and `mount_point_comes_later` mean that an earlier resource of the group provides the
+ * device or the mount point, so it need not exist yet and is not examined. If `test_key` is set, the LUKS key
+ * file is tested too. */
 void ready_check(const struct work *w, bool device_comes_later, bool mount_point_comes_later, bool test_key);
 
 /* Returns true if the space-separated `list` contains `host`, with or without its domain. */
@@ -67,6 +72,7 @@ void record_write(const char *text);
 void record_mounted(const struct work *w);
 /* Returns the device in the record, or 0 if there is none. Stores the recorded claim in `ret_claim`. */
 dev_t record_device(uint64_t *ret_claim);
-/* Returns the key under which another file system of the group is mounted from the same disk, or 0. Several
- * logical volumes of one disk share its reservation. */
+/* Returns the reservation key with which this node has already mounted another file system of the group from
+ * the same disk, or 0 if there is none. This happens with several logical volumes on one disk, which must
+ * share the disk's single reservation. */
 uint64_t record_claim_of_neighbor(const struct work *w);

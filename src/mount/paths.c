@@ -16,7 +16,9 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
-#define DEPTH     8 /* A volume on a partition of a multipath device has four levels. */
+/* Maximum number of stacked devices to follow. A volume on a partition of a multipath device has four
+ * levels. */
+#define DEPTH     8
 #define WWID_SIZE 256
 
 struct search {

@@ -18,7 +18,8 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define HEAD     (68 * 1024) /* Covers all entries of `signatures`. */
+/* Bytes to read from the start of the device, enough to include every entry of `signatures`. */
+#define HEAD     (68 * 1024)
 #define LVM      "/sbin/lvm"
 #define MODPROBE "/sbin/modprobe"
 
@@ -146,8 +147,9 @@ static bool kernel_lists(const char *type)
         return listed;
 }
 
-/* Returns true if a kernel module for `type` can be loaded. In a container without its own modules, the host
- * loads them. That cannot be tested, and is assumed to work. */
+/* Returns true if a kernel module for the file system `type` can be loaded. Also returns true if that cannot
+ * be tested because /lib/modules or modprobe is missing. This is the case in a container, whose host loads
+ * the modules. */
 static bool can_load(const char *type)
 {
         char alias[128], said[SAID], *argv[] = {MODPROBE, "--dry-run", alias, NULL};
@@ -166,7 +168,8 @@ static void check_type(const struct work *w, const char *found)
 
         if (!type[0])
                 return;
-        if (found[0] && strncmp(type, found, 3) != 0) /* ext2, ext3 and ext4 have the same signature. */
+        /* Compare only three letters, because ext2, ext3 and ext4 have the same signature. */
+        if (found[0] && strncmp(type, found, 3) != 0)
                 NOT_READY(TYPE, "%s contains a file system of type %s, but the configured type is %s",
                           w->device, found, type);
         text_format(helper, sizeof(helper), "/sbin/mount.%s", type);
@@ -192,8 +195,8 @@ static void check_creatable(const char *directory)
                           errno == ENOENT ? "its path contains a dangling symbolic link" : strerror(errno));
 }
 
-/* Checks that nothing else is mounted on `directory`. This uses only the mount table and is done first,
- * because a file system mounted there might hang. */
+/* Checks that nothing else is mounted on `directory`. The function reads only the mount table. Call it before
+ * accessing the directory, because a file system that is mounted there might hang. */
 static void check_unused(const struct work *w, const char *directory)
 {
         struct mount_table t;

@@ -103,8 +103,10 @@ static void respect(const struct work *w, const struct paths *p, const struct sc
         }
 }
 
-/* Takes one step towards being the only registrant and the holder. Returns 0 when done, -EAGAIN if the keys
- * must be read again, -EACCES if the holder must not be preempted, or another negative errno. */
+/* Takes one step towards the goal that this node holds the reservation and no older key is registered. A step
+ * reserves the disk, preempts one older key, or clears a reservation of the wrong type. Returns 0 if the goal
+ * is reached, and -EAGAIN if the caller must read the keys and call again. Returns -EACCES if a newer or
+ * foreign key holds the reservation, or another negative errno. */
 static int settle(const struct work *w, const struct paths *p, const struct scsi_keys *keys)
 {
         struct scsi_holder holder;
@@ -178,7 +180,8 @@ void reservation_take(const struct work *w)
                         cannot(w, error);
                 respect(w, &p, &keys);
                 error = settle(w, &p, &keys);
-                /* In the next round, respect() names the new holder. */
+                /* A newer or foreign key holds the reservation. Go through the loop once more, so that
+                 * respect() fails with a message that names the holder. */
                 error = error == -EACCES ? -EAGAIN : error;
         }
         if (error)
@@ -190,9 +193,13 @@ void reservation_take(const struct work *w)
 
 /* --- Maintaining and releasing --- */
 
-/* Registers on the paths that have appeared since the first registration. If this node is preempted in the
- * meantime, such a registration would restore its access. The keys are therefore read again afterwards.
- * Returns false if the reservation is lost, and the caller must then unregister. */
+/* Registers this node's key on the paths that have appeared since the first registration, and stores the
+ * number of registered paths in `ret_count`. Returns false if the reservation is lost; the caller must then
+ * unregister on all paths.
+ *
+ * Another node may preempt this one while the function runs, and a new registration would then wrongly
+ * restore this node's write access. The function therefore reads the keys again at the end, and returns false
+ * if it finds a newer one. */
 static bool register_late(const struct work *w, const struct paths *p, size_t *ret_count)
 {
         struct scsi_keys keys;
@@ -204,7 +211,8 @@ static bool register_late(const struct work *w, const struct paths *p, size_t *r
                         return false;
                 if (error == -EBADE)
                         error = scsi_change(p->fd[i], SCSI_REGISTER_NEW, 0, w->claim);
-                *ret_count += error == 0; /* Failed paths are retried in the next call. */
+                /* A path that failed is not counted, so the next call of reservation_hold() tries again. */
+                *ret_count += error == 0;
         }
         if (read_keys(p, &keys) != 0)
                 return true;
@@ -276,7 +284,8 @@ void reservation_give(const struct work *w)
 
         if (paths_open(w->number, &p, why) != 0)
                 return;
-        /* CLEAR removes all keys, which is safe: a next owner that has just registered registers again. */
+        /* CLEAR, below, removes the keys of all nodes. That is safe even if the next owner has just
+         * registered its key, because reservation_take() notices the loss and registers again. */
         if (w->owing[0] && read_keys(&p, &keys) == 0 && has(&keys, w->claim))
                 tell("%s stays reserved by this node, because it is not confirmed that %s has unmounted the file system; the next node that starts the group takes over the reservation",
                      w->device, w->owing);

@@ -17,14 +17,14 @@ enum reservation_state {
         RESERVATION_UNKNOWN, /* The disk does not respond. */
 };
 #define RESERVATION_WHO 80
-/* Verifies and maintains the reservation. Also preempts older keys that were registered late, and registers
- * on paths that have appeared since. `*paths_seen` is the number of registered paths from the previous call,
- * and must be 0 for the first. */
+/* Checks that this node still holds the reservation, and repairs it if necessary: removes the keys of earlier
+ * owners that have registered since the last call, and registers this node's key on new paths. `*paths_seen`
+ * carries the number of registered paths from one call to the next, and must be 0 for the first call. */
 enum reservation_state reservation_hold(const struct work *w, size_t *paths_seen,
                                         char who[static RESERVATION_WHO]);
-/* Releases the reservation, unless it is already lost. The disk stays reserved while a preempted node may
- * still have it mounted, because that node's unwritten data is outdated and must not reach the disk. The next
- * owner then takes over the reservation. */
+/* Releases the reservation, unless it is already lost. There is one exception: the disk stays reserved if a
+ * node that this node has preempted may still have the file system mounted. That node's unwritten data is
+ * outdated and must not reach the disk. The next owner then takes over the reservation. */
 void reservation_give(const struct work *w);
 
 /* Returns true if both devices are on the same disk, and `key` is registered there. */
@@ -32,11 +32,12 @@ bool reservation_covers(dev_t device, dev_t other, uint64_t key);
 
 /* The state that claim_hold() keeps between calls. Initialize it to zero. */
 struct held {
-        size_t paths; /* See reservation_hold(). */
-        int lease;    /* See lease_hold(). */
+        /* For a SCSI reservation: the number of paths on which this node's key is registered. */
+        size_t paths;
+        int lease; /* For a disk heartbeat: the open descriptor of the partition, or 0. */
 };
-/* These call the reservation functions above or the disk heartbeat functions (lease.h), depending on the
- * settings. */
+/* These functions acquire, maintain and release this node's claim on the disk. They use the disk heartbeat
+ * (lease.h) if `w->lease` is set, and otherwise the SCSI reservation functions above. */
 void claim_take(const struct work *w);
 enum reservation_state claim_hold(const struct work *w, struct held *held, char who[static RESERVATION_WHO]);
 void claim_give(const struct work *w);

@@ -25,14 +25,14 @@ struct scsi_holder {
 #define SCSI_REGISTRANTS_WRITE 5 /* "Write exclusive, registrants only". Any host may read. */
 
 enum scsi_change {
-        /* Replaces this path's `key` with `other`; 0 unregisters. Conflicts if `key` is not the current
-         * one. */
+        /* Replaces this path's registered key with `other`, or unregisters it if `other` is 0. Fails with a
+         * reservation conflict if `key` is not the path's current key. */
         SCSI_REGISTER = 0,
         SCSI_RESERVE = 1,
         SCSI_CLEAR = 3, /* Removes all keys and the reservation. */
-        /* Removes the key `other`. Its commands in progress still complete, which takes a moment. PREEMPT AND
-         * ABORT (5) is not used, because on the SCSI target of some kernels it hangs forever and blocks all
-         * later commands. */
+        /* Removes the key `other`, so that its node cannot write any more. Commands of that node that are
+         * already in progress still complete, which takes a moment. PREEMPT AND ABORT (5) would cancel them,
+         * but on the SCSI target of some kernels it hangs forever and blocks all later commands. */
         SCSI_PREEMPT = 4,
         SCSI_REGISTER_NEW = 6, /* Sets this path's key to `other`, whatever it was. */
 };

@@ -19,8 +19,9 @@
 
 #define PROC_PATH 64
 
-/* Tests the socket's type without copying the descriptor. Copying would move a network socket into the
- * caller's traffic class, so only Unix sockets are copied. */
+/* Returns true if the descriptor of process `pid` is a Unix socket. The test uses only /proc, without copying
+ * the descriptor into this process. Copying a network socket would move it into this process's traffic class,
+ * so the caller must copy only Unix sockets. */
 static bool is_unix_socket(pid_t pid, const char *descriptor)
 {
         char path[PROC_PATH + NAME_MAX], text[16];
@@ -36,8 +37,8 @@ static bool read_bound_file(int process, int descriptor, struct statx *ret)
         int copy = (int)syscall(SYS_pidfd_getfd, process, descriptor, 0);
         int domain = AF_UNSPEC;
 
-        /* Check the type again. The process may have reused the descriptor for something on which the ioctl
-         * has another meaning. */
+        /* Verify that the copy is still a Unix socket. The process may have reused the descriptor number in
+         * the meantime, for a file on which this ioctl has another meaning. */
         (void)getsockopt(copy, SOL_SOCKET, SO_DOMAIN, &domain, &(socklen_t){sizeof(domain)});
         int file = domain == AF_UNIX ? ioctl(copy, SIOCUNIXFILE) : -1;
         bool bound =

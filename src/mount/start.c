@@ -24,8 +24,8 @@
 
 #define LATE_MAX 30 /* Seconds to wait for the device, since network disks can appear late. */
 
-/* Waits until the device exists or is known to be a logical volume. An inactive volume has no device node,
- * and is activated only after its disk is protected. */
+/* Waits until the device exists, or until LVM reports that it is a logical volume. An inactive volume has no
+ * device node yet. It is activated later, once this node holds the reservation or disk heartbeat. */
 static void wait_for_device(struct work *w, struct volume *v)
 {
         struct stat st;
@@ -94,14 +94,17 @@ static int open_device(const struct work *w)
                 fail(AGENT_ARGUMENTS,
                      "%s is write-protected; make the disk writable on the storage system or with 'blockdev --setrw'",
                      w->device);
-        /* Drop stale cached writes before a new reservation lets them through. */
+        /* Flush the kernel's cache of the device before the disk is reserved. The cache may hold writes from
+         * an earlier mount on this node. The disk rejects those outdated writes at this point, but would
+         * accept them under a new reservation. */
         (void)ioctl(fd, BLKFLSBUF, 0);
         return fd;
 }
 
-/* Prepares the disk before it is reserved. Closes any layers that are still open, because another node may
- * have changed them since. Returns the exclusively opened disk, or -1 for a logical volume, whose volume
- * group may have other users. */
+/* Prepares the disk before it is reserved. Closes any LUKS mapping or logical volume that is still open,
+ * because another node may have changed the data since it was opened. Returns a descriptor of the disk,
+ * opened exclusively. Returns -1 for a logical volume, whose disk cannot be opened exclusively because other
+ * volumes may be using it. */
 static int open_disk(struct work *w, struct volume *v)
 {
         if (!v->name[0])
@@ -145,8 +148,8 @@ static pid_t follow(const int progress[static 2])
         _exit(0);
 }
 
-/* Runs e2fsck. The bits 1 and 2 of its exit status mean that errors were repaired. Any higher status is left
- * to the operator. */
+/* Runs e2fsck, and fails unless the file system is clean afterwards. Exit statuses 1 to 3 mean that e2fsck
+ * has repaired all errors. A higher status means that an operator must repair the file system. */
 static void check(const struct work *w)
 {
         char said[SAID], to[16];
@@ -195,8 +198,9 @@ static void explain(const struct work *w, const char *said)
                 close(fd);
 }
 
-/* Mounts with -w, so that mount(8) never retries read-only. A read-only mount would replay the journal of a
- * file system that another node may be writing, and none of the protections detects that. */
+/* Mounts the file system. The option -w keeps mount(8) from retrying read-only if the disk refuses writes.
+ * Even a read-only mount would replay the journal of a file system that another node may be writing, and none
+ * of the protections against a second mount would detect that. */
 static void mount_it(const struct work *w)
 {
         char said[SAID];
@@ -232,8 +236,9 @@ static void mount_it(const struct work *w)
         fail(AGENT_FAILED, "%s", said[0] ? said : "mount failed without an error message; see dmesg");
 }
 
-/* Resumes a mount from an earlier start. A lost reservation is never acquired again, because this kernel's
- * unwritten data may be older than what another node has written. */
+/* Adopts a file system that an earlier start has already mounted. Fails if the reservation has been lost in
+ * the meantime. The reservation must not be acquired again in that case, because this kernel may hold
+ * unwritten data that is older than what another node has written since. */
 static void go_on(struct work *w)
 {
         struct held held = {0};
@@ -270,9 +275,13 @@ void start(struct work *w)
                 above_close(w);
         int fd = open_disk(w, &volume);
         uint64_t shared = record_claim_of_neighbor(w);
-        if (shared) /* A new key would replace the one that the other file system relies on. */
+        /* Another file system of the group is mounted from the same disk. Use its key, because a new key
+         * would replace the one that it relies on. */
+        if (shared)
                 w->claim = shared;
-        record_mounted(w); /* Record first, in case this process is killed after reserving or mounting. */
+        /* Write the record before reserving or mounting, so that a stop can undo both even if this process is
+         * killed. */
+        record_mounted(w);
         if (w->claim)
                 claim_take(w);
         if (volume.name[0] || crypt_is_wanted(w)) {

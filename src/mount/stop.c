@@ -48,8 +48,8 @@ static bool unmount(const struct work *w, char busy[static PATH_MAX])
         }
         for (size_t i = 0; i < s.count; i++) {
                 const struct mount_entry *e = s.entry[i], *cover = cover_of(&s.table, e);
-                /* The path of a hidden mount leads into the other file system, where it may even name another
-                 * mount. */
+                /* Fail if an unrelated file system is mounted over this mount. The mount's path then leads
+                 * into that other file system, so unmounting by path could remove the wrong mount. */
                 if (cover && !subtree_has_id(&s, cover->id))
                         fail(AGENT_FAILED,
                              "cannot unmount %s: it is hidden by %s, which is mounted on %s; unmount that file system first",
@@ -89,8 +89,10 @@ static void resolve_path(char path[static PATH_MAX])
         close(fd);
 }
 
-/* Finds a mount in the subtree that another group manages. `inner` means that the device is a loop device
- * instead of the resource's own, so its own mounts count too. */
+/* Returns true if a file system that belongs to another group is mounted in the subtree, and stores its mount
+ * point in `point`. Mounts of the device `w->number` itself are skipped, because they belong to this
+ * resource. If `inner` is set, that device is a loop device on top of the resource, and its mounts are
+ * examined too. */
 static bool find_managed(const struct work *w, bool inner, char point[static PATH_MAX])
 {
         struct subtree s;
@@ -112,8 +114,9 @@ static bool find_managed(const struct work *w, bool inner, char point[static PAT
         return found;
 }
 
-/* Waits until other groups have unmounted their file systems in the subtree. Only the owning group may do
- * that, because its services would otherwise write to the bare mount point. */
+/* Waits until other groups have unmounted their file systems below this one, and fails if they do not. This
+ * process must not unmount them itself: the other group's services would keep running, and write into the
+ * directory that was hidden under the mount. */
 static void wait_for_other_groups(const struct work *w, bool inner)
 {
         char point[PATH_MAX];
@@ -258,7 +261,9 @@ static void make_sure(const struct work *w)
         for (int i = 0; !disk_is_free(w); i++) {
                 if (i == (ASKED + ENDED) * 1000000 / PAUSE) {
                         complain(w, w->device);
-                } else if (i % 10 == 2) { /* First give the kernel a moment to release it. */
+                } else if (
+                        i % 10 ==
+                        2) { /* Try once per second, starting 0.2 s after the unmount, because the kernel may need a moment to release the device. */
                         unmount_apart(w);
                         if (i > 10)
                                 end_holders(w, i < ASKED * 1000000 / PAUSE ? SIGTERM : SIGKILL);
@@ -323,7 +328,9 @@ static void take_away(const struct work *w, int depth)
         char busy[PATH_MAX] = "";
 
         wait_for_other_groups(w, depth > 0);
-        /* A process that outlived a submount would write to the directory below it. */
+        /* If other file systems are mounted below this one, terminate all users before unmounting anything. A
+         * process that kept running after such an unmount would write into the directory that was hidden
+         * under the mount. */
         if (report_submounts(w))
                 end_and_wait(w, holders_find, 0);
         if (!unmount(w, busy)) {
@@ -335,7 +342,9 @@ static void take_away(const struct work *w, int depth)
                                 complain(w, busy);
                 }
         }
-        if (depth > 0) /* Allow a second, because udev opens a loop device briefly. */
+        /* For a loop device, also terminate the processes that have the device itself open. Wait one second
+         * first, because udev opens the device briefly. */
+        if (depth > 0)
                 end_and_wait(w, holders_of_node, 1);
         make_sure(w);
 }
@@ -354,7 +363,9 @@ void stop(struct work *w)
                 w->claim = claim;
                 layers_find(w);
         }
-        if (w->number) { /* Otherwise the device has never existed on this node. */
+        /* Without a device number, the device has never existed on this node, and there is nothing to
+         * unmount. */
+        if (w->number) {
                 if (crypt_is_wanted(w))
                         above_close(w);
                 take_away(w, 0);

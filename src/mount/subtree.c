@@ -77,7 +77,8 @@ void subtree_free(struct subtree *s)
         *s = (struct subtree){0};
 }
 
-/* Changes into the verified parent directory of a mount, and returns the mount's name relative to it. Users
+/* Changes into the parent directory of a mount point, verifies that it is the expected directory, and returns
+ * the mount point's name relative to it. The caller unmounts by that name instead of by the full path. Users
  * may own the directories above a mount point, and could replace one with a symbolic link to make root
  * unmount something else. Returns NULL and sets errno if the path does not lead to this mount. */
 static const char *enter_parent(const struct mount_entry *e)
@@ -87,7 +88,7 @@ static const char *enter_parent(const struct mount_entry *e)
         struct statx st;
 
         if (!slash || !slash[1]) {
-                errno = EBUSY; /* Unmounting the root would make it read-only instead. */
+                errno = EBUSY; /* Refuse to unmount "/". The kernel would remount it read-only instead. */
                 return NULL;
         }
         text_format(parent, sizeof(parent), "%.*s", slash == e->point ? 1 : (int)(slash - e->point),
@@ -103,10 +104,13 @@ static const char *enter_parent(const struct mount_entry *e)
         return strcmp(parent, actual) == 0 && !is_other ? slash + 1 : NULL;
 }
 
-/* Keeps an unmount from propagating to the peers of the parent mount. Otherwise, after "mount --rbind /dev
- * /srv/data/chroot/dev", unmounting the copy of /dev/pts would unmount the machine's own. A parent that
- * belongs to another file system is made a slave mount, through the nearest ancestor that a path leads to.
- * Returns 0 or a negative errno. */
+/* Keeps the unmount of `e` from propagating to other mounts. After "mount --rbind /dev /srv/data/chroot/dev",
+ * for example, unmounting the copy of /dev/pts would otherwise also unmount the machine's own /dev/pts.
+ *
+ * Nothing is done if the parent of `e` is the resource's own file system. Otherwise the parent is made a
+ * slave mount, which propagates nothing. A parent that is hidden by another mount cannot be reached by its
+ * path, so the change is then applied recursively to its nearest visible ancestor. Returns 0 or a negative
+ * errno. */
 static int stop_propagation(const struct subtree *s, const struct mount_entry *e)
 {
         const struct mount_entry *above = find_id(s, e->parent);

@@ -26,7 +26,9 @@ bool subtree_has_id(const struct subtree *s, int id);
 /* Returns true if the path is at or below one of the mount points. No file is accessed. */
 bool subtree_has_path(const struct subtree *s, const char *path);
 
-/* Unmounts one leaf in the caller's namespace, and changes the working directory. The subtree must then be
- * read again: the unmount may have propagated, so that another of its paths leads to the file system that was
- * hidden there. Returns 0, or a negative errno with the path of a remaining mount in `failed`. */
+/* Unmounts one mount of the subtree that has no mounts below it, in the caller's namespace. Changes the
+ * working directory. Returns 0, or a negative errno with the path of a remaining mount in `failed`.
+ *
+ * The caller must read the subtree again before the next call. Mount propagation may have removed further
+ * mounts, and their paths would then lead to other file systems. */
 int subtree_unmount_one(const struct subtree *s, char failed[static PATH_MAX]);

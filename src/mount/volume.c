@@ -41,8 +41,8 @@ bool volume_find(const char *device, struct volume *ret_volume)
                 return true;
         if (access(device, F_OK) == -1)
                 return false;
-        /* The volume is active but its metadata cannot be read. Fail, because its mapping may be older than
-         * what another node has written to the metadata. */
+        /* The volume is active, but LVM cannot read its metadata. Fail instead of treating it as a plain
+         * disk: another node may have changed the volume's layout, so the active mapping may be outdated. */
         (void)run(argv, said);
         fail(AGENT_FAILED, "cannot read the LVM metadata of %s: %s", device, said);
 }
@@ -85,7 +85,9 @@ dev_t volume_disk(const struct volume *v)
         struct stat st;
         int count = count_disks(own, disk);
 
-        if (count == 0) /* The volume is built on other volumes. */
+        /* No disk is listed, because the volume is built on other volumes. Count the disks of the whole
+         * volume group instead. */
+        if (count == 0)
                 count = count_disks(all, disk);
         if (count != 1 || stat(disk, &st) == -1)
                 fail(AGENT_ARGUMENTS,
@@ -94,8 +96,9 @@ dev_t volume_disk(const struct volume *v)
         return st.st_rdev;
 }
 
-/* Changes the system ID of the volume group to this node. The cluster has assigned the group to this node,
- * which entitles it to the volumes of the previous owner. */
+/* Changes the LVM system ID of the volume group to this node, so that LVM lets this node activate the volume.
+ * Taking it from another node is safe, because the cluster has assigned the haven group, and with it the
+ * volume, to this node. */
 static void take_over(const struct work *w, const struct volume *v)
 {
         char said[SAID], group[VOLUME_NAME], before[VOLUME_NAME + 32], own[VOLUME_NAME] = "";

@@ -10,9 +10,11 @@
 #include <unistd.h>
 
 #define LAST_FRAGMENT 0x80000000u
-#define CALL_MAX      2048 /* An export path has at most 128 components, with 12 bytes of overhead each. */
-#define REPLY_MAX     2048
-#define CALL_ID       0x6861766e
+/* Buffer size for a call. The largest is the lookup of an export path, which has at most 128 components with
+ * 12 bytes of overhead each. */
+#define CALL_MAX  2048
+#define REPLY_MAX 2048
+#define CALL_ID   0x6861766e
 
 enum { PROCEDURE_NULL = 0, PROCEDURE_COMPOUND = 1 };
 enum { AUTH_NONE = 0, AUTH_SYS = 1 };
@@ -20,7 +22,9 @@ enum { OP_GETFH = 10, OP_LOOKUP = 15, OP_PUTROOTFH = 24 };
 
 const char *probe_address(const struct server *s)
 {
-        /* A wildcard is not a valid source address, and in a list of clients it would admit every host. */
+        /* If the server listens on a wildcard address, use the loopback address. A wildcard is not a valid
+         * source address. The result is also added to the exports' lists of clients, where a wildcard would
+         * admit every host. */
         if (strcmp(s->address, "::") == 0)
                 return "::1";
         return s->address[0] && strcmp(s->address, "0.0.0.0") != 0 ? s->address : "127.0.0.1";
@@ -59,7 +63,9 @@ static void put_zeros(struct writer *w, size_t count)
 
 void rpc_put_call(struct writer *w, const struct rpc_call *call)
 {
-        uint32_t credentials = call->as_root ? 20 : 0; /* All zeros, which means root without a host name. */
+        /* Length of the AUTH_SYS credentials. They are sent as all zeros, which means root without a host
+         * name. */
+        uint32_t credentials = call->as_root ? 20 : 0;
 
         put_u32(w, call->id);
         put_u32(w, 0); /* Message type: call. */
@@ -137,7 +143,8 @@ bool ask_null(const struct server *s, int ms)
         struct reader r;
 
         begin_call(&w, call, RPC_NFS, 4, PROCEDURE_NULL);
-        /* Any reply counts, because a server without version 4 also occupies the port. */
+        /* Accept any reply, even an error. A server that does not support NFS version 4 still shows by its
+         * reply that the port is in use. */
         return exchange(s, ms, call, &w, &r);
 }
 

@@ -53,7 +53,8 @@ static bool is_exported(const struct server *s, const char *path, char *why, siz
                 fail(AGENT_FAILED,
                      "the NFS server (ganesha) does not answer a lookup of the export %s on port %d; check whether the exported file system is hung, and look for I/O errors in dmesg",
                      path, s->port);
-        /* The probe is an anonymous user, and may not be allowed to reach an export inside another export. */
+        /* NFS4ERR_ACCESS counts as success, because the probe is an anonymous user and may not be allowed to
+         * reach an export inside another export. NFS4ERR_DELAY and NFS4ERR_GRACE are temporary. */
         if (status == NFS4_OK || status == NFS4ERR_ACCESS || status == NFS4ERR_DELAY ||
             status == NFS4ERR_GRACE)
                 return true;
@@ -87,7 +88,8 @@ bool exports_check(const struct server *s, char *why, size_t size)
         return failing == 0;
 }
 
-/* Nothing is written, because a write would hang while the file system is frozen for a snapshot. */
+/* Only examines the free space and the mount flags. A test write would hang while the file system is frozen
+ * for a snapshot. */
 bool state_check(const struct server *s, char *why, size_t size)
 {
         struct statvfs fs;

@@ -1,6 +1,7 @@
-/* NFSv3 lock recovery in haven-nfs. ganesha grants the locks, and rpc.statd records each client that holds
- * one in the state directory. At a start, those records move to a second directory, and a notifier process
- * asks the clients to reclaim their locks. */
+/* NFSv3 lock recovery in haven-nfs. The NFS server (ganesha) grants the locks, and rpc.statd keeps a record
+ * of each client that holds one, in the state directory on the group's file system. When the server starts,
+ * for example after a failover, haven-nfs moves those records to a second directory. A notifier process then
+ * asks the recorded clients to reclaim their locks. */
 #include "agent/agent.h"
 #include "agent/called.h"
 #include "base/file.h"
@@ -76,7 +77,8 @@ bool locks_are_running(const struct server *s)
         return process_find(record_of(s, "statd", path)) != 0;
 }
 
-/* While it shuts down, ganesha tells rpc.statd to forget the clients. rpc.statd must be gone by then. */
+/* Must be called before ganesha is stopped. During its shutdown, ganesha tells rpc.statd to delete the client
+ * records, which the next server needs for lock recovery. */
 void locks_stop(const struct server *s)
 {
         char path[PATH_MAX];
@@ -97,7 +99,8 @@ bool locks_can_start(const struct server *s, bool is_shared, char *why, size_t s
                         text_copy(why, size, "NFSv3 requires rpcbind, which does not answer on port 111");
                         return false;
                 }
-                /* Also call the service, because a registration outlives a daemon that was killed. */
+                /* A registered port does not prove that another NFSv3 service is running, because the
+                 * registration remains when a daemon is killed. Call the service to be sure. */
                 if (port > 0 && !is_shared && !locks_are_running(s) && !process_find(s->record) &&
                     ask_program(v->program, v->version, port, PROBE_MS)) {
                         text_format(why, size,
@@ -202,9 +205,10 @@ void locks_start(const struct server *s)
         }
 }
 
-/* Returns the state number for this start. A client ignores a notification with the state number that it has
- * seen last, so the number must grow with each start. It is always odd. The clock keeps it growing even if
- * the disk is full. */
+/* Returns the "state number" that the notifications of this start carry, and saves it. A client ignores a
+ * notification whose number it has already seen, so the number must grow with each start. The protocol
+ * requires an odd number for a running server. The number is also derived from the clock, so that it grows
+ * even if a full disk prevents saving it. */
 static uint32_t next_state(const struct server *s)
 {
         char path[PATH_MAX], text[16];

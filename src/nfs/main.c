@@ -23,15 +23,17 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define PROGRAM      "/usr/bin/ganesha.nfsd"
-#define SETTINGS     "/run/ganesha/haven.conf" /* Inside the server's private /run. */
-#define LOG_MAX      65536
-#define ADMITS_PROBE "probe\n" /* Follows the process ID in the record. */
+#define PROGRAM  "/usr/bin/ganesha.nfsd"
+#define SETTINGS "/run/ganesha/haven.conf" /* Inside the server's private /run. */
+#define LOG_MAX  65536
+/* Written after the process ID in the PID file, to show that the server's exports admit the health check. */
+#define ADMITS_PROBE "probe\n"
 
 /* --- The server process --- */
 
-/* Returns true if the running server lets the health check see its exports. A server that an earlier release
- * started does not if `clients` is set. */
+/* Returns true if the running server allows the health check to look up its exports. That is always so if
+ * `clients` is not set. Otherwise the server must have been configured to admit the check, which is not the
+ * case if an earlier release of haven started it. */
 static bool admits_probe(const struct server *s)
 {
         char text[32];
@@ -41,8 +43,8 @@ static bool admits_probe(const struct server *s)
         return !s->clients[0] || strstr(text, ADMITS_PROBE);
 }
 
-/* Gets the last critical or fatal message from ganesha's log. The messages before it are the same at every
- * start. */
+/* Copies the last critical or fatal message in ganesha's log to `text`, to explain a failed start. Earlier
+ * messages are of no use, because ganesha logs them at every start. */
 static void last_words(const struct server *s, char *text, size_t size)
 {
         static char log[LOG_MAX + 1];
@@ -161,7 +163,9 @@ static void start(const struct server *s)
         }
         if (s->nfsv3)
                 locks_recover(s, child);
-        (void)exports_check(s, why, sizeof(why)); /* A partial failure is reported by the monitor action. */
+        /* exports_check() exits if no export works. If only some fail, the start succeeds, and the monitor
+         * action reports them. */
+        (void)exports_check(s, why, sizeof(why));
 }
 
 /* --- Other actions --- */
@@ -208,8 +212,10 @@ static bool has_vfs_module(void)
         return error != GLOB_NOMATCH;
 }
 
-/* Checks readiness on a node that does not run the server. The virtual IP is not on this node, so only a
- * server that listens on all addresses can conflict. haven-core itself checks that ganesha is installed. */
+/* Checks whether this node could start the server while the group runs elsewhere, and reports a problem if
+ * not. The group's virtual IP is not on this node, so the test for a conflicting NFS server uses the loopback
+ * address. It finds any server that listens on all addresses. A missing ganesha program is not reported here,
+ * because haven-core checks that itself. */
 static void check_ready(const struct server *s, bool port_is_shared)
 {
         const struct server other = {.address = "", .port = s->port};

@@ -43,10 +43,11 @@ struct server {
 /* Writes ganesha's configuration file. Returns 0 or a negative errno, which is -EEXIST if two exports would
  * get the same ID. */
 int settings_write(const struct server *s, FILE *to);
-/* Returns the number of seconds after a start in which clients may reclaim their locks. */
+/* Returns the length of the grace period in seconds. This is the time after the server's start in which
+ * clients may reclaim their locks. */
 int settings_grace_period(const struct server *s);
 
-/* Returns the source and destination address of health checks. */
+/* Returns the local IP address that the health checks connect to, and also use as their source address. */
 const char *probe_address(const struct server *s);
 /* Returns true if an NFS server answers on the server's port within `ms` milliseconds. */
 bool ask_null(const struct server *s, int ms);
@@ -70,18 +71,23 @@ bool rpc_get_reply(struct reader *r);
 /* Returns the PID in the file `record` if that daemon is running, and 0 otherwise. */
 pid_t process_find(const char *record);
 void process_stop(const char *record);
-/* The following functions are for a newly forked child. On failure, they write to its log and exit. */
+/* The following four functions are for a newly forked child. On failure, they write to the child's log and
+ * exit. process_detach() turns the child into a daemon whose output goes to `log_path`. */
 void process_detach(const char *log_path);
+/* Logs `what` together with errno and exits if `result` is -1. */
 void must(int result, const char *what);
+/* Moves the process into private namespaces, with the server's host name and an empty /run. */
 void set_apart(const struct server *s);
 /* Bind-mounts the descriptor `source` on `target`, and closes `source`. */
 void bind_mount(int source, const char *target);
 
-/* Returns false, with the reason in `why`, if this node cannot serve NFSv3 locks. `is_shared` means that lock
- * services that are already running may belong to another group. */
+/* Returns false, with the reason in `why`, if this node cannot serve NFSv3 locks. Lock services that are
+ * already running on the node normally count as a conflict. If `is_shared` is set they are accepted, because
+ * they may belong to another haven group. */
 bool locks_can_start(const struct server *s, bool is_shared, char *why, size_t size);
-/* locks_start() runs before ganesha starts, and locks_recover() afterwards. These functions and locks_check()
- * exit on failure. */
+/* locks_start() starts rpc.statd, and must run before ganesha starts. locks_recover() starts the process that
+ * asks the clients to reclaim their locks, and runs after ganesha has started. locks_check() verifies that
+ * all NFSv3 services respond. Each of the three exits on failure. */
 void locks_start(const struct server *s);
 void locks_recover(const struct server *s, pid_t ganesha);
 void locks_check(const struct server *s);
@@ -89,9 +95,9 @@ bool locks_are_running(const struct server *s);
 /* Stops rpc.statd and the notifier. Call this before ganesha stops. */
 void locks_stop(const struct server *s);
 
-/* Asks the clients that are recorded in the directory to reclaim their locks, and removes their records.
- * `state` is the state number of this start. Returns when that is done, or as soon as the descriptor `cancel`
- * is readable. */
+/* Asks the clients that are recorded in the directory to reclaim their locks, and then removes their records.
+ * `state` is the number that the notifications carry, which must grow with each start of the server. Returns
+ * when the work is done, or as soon as the descriptor `cancel` is readable. */
 void notify_clients(const struct server *s, const char *directory, uint32_t state, int cancel);
 
 /* Copies the next line of a list and advances `at`. Returns false at the end of the list. */

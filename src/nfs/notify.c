@@ -16,9 +16,11 @@
 #include <time.h>
 #include <unistd.h>
 
-#define TICK_MS         250
-#define RETRY_MS        1000  /* Retry interval during the grace period. */
-#define LATE_RETRY_MS   30000 /* Afterwards, a client can only learn that it has lost its locks. */
+#define TICK_MS  250
+#define RETRY_MS 1000 /* Retry interval during the grace period. */
+/* Retry interval after the grace period. It is longer, because a client that is notified this late cannot
+ * reclaim its locks, and only learns that they are lost. */
+#define LATE_RETRY_MS   30000
 #define GIVE_UP_MS      (15 * 60 * 1000)
 #define PACKET_MAX      512
 #define RPCBIND_GETADDR 3
@@ -125,8 +127,9 @@ static void bind_sources(struct notifier *n)
         }
 }
 
-/* Sends the next call of a notification. The call's ID encodes the notification's index, and its lowest bit
- * the step: rpcbind or SM_NOTIFY. */
+/* Sends the next RPC call of a notification. A notification takes two steps: asking the client's rpcbind for
+ * the port of its status monitor, and then sending SM_NOTIFY to that port. The call's ID is `first_id` plus
+ * twice the notification's index, plus 1 for the second step, so that a reply can be matched to both. */
 static void send_call(const struct notifier *n, size_t index)
 {
         const struct notification *t = &n->list[index];
@@ -209,8 +212,10 @@ static bool send_due(struct notifier *n, int64_t now, int retry_ms)
         return waiting;
 }
 
-/* Notifies the clients, and returns false if canceled. This lasts at least for the grace period, because a
- * client that has not yet reclaimed its locks must still be on record if the server moves again. */
+/* Notifies the clients until all have acknowledged or GIVE_UP_MS has passed. Returns false if canceled. If
+ * there are any clients, the function does not return true before the grace period has ended, because the
+ * caller then deletes their records. A client that has not yet reclaimed its locks must still be on record if
+ * the server moves again. */
 static bool run_notifications(struct notifier *n, int grace_ms)
 {
         int64_t start = now_ms();

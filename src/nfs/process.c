@@ -15,10 +15,10 @@
 #include <unistd.h>
 
 #define RPCBIND_SOCKET "/run/rpcbind.sock"
-#define TERM_PAUSES    40 /* Pauses between SIGTERM and SIGKILL. */
+#define TERM_PAUSES    40 /* Number of PAUSE intervals to wait after SIGTERM before sending SIGKILL. */
 
-/* Returns true if `pid` is a running daemon of this resource type. A process that has exited has no
- * executable, even before it is reaped. */
+/* Returns true if `pid` is a running ganesha, rpc.statd or haven-nfs process. The test reads the process's
+ * executable, which a process that has exited does not have, even before it is reaped. */
 static bool is_daemon(pid_t pid)
 {
         char path[64], program[PATH_MAX];
@@ -109,6 +109,6 @@ void set_apart(const struct server *s)
         }
         int fd = open("/run/no-resolver", O_WRONLY | O_CREAT | O_CLOEXEC, 0644);
         close(fd);
-        /* The file may not exist. */
+        /* Ignore a failure, because /etc/resolv.conf may not exist. */
         (void)mount("/run/no-resolver", "/etc/resolv.conf", NULL, MS_BIND, NULL);
 }

@@ -9,12 +9,14 @@
 #include <string.h>
 
 #define EXPORTS_MAX 512
-/* Seconds by which the grace period for reclaiming locks exceeds the NFS lease. The period starts with the
- * server, but clients can connect only after the virtual IP and all resources before it have started. A
- * client that is too late gets errors permanently. The period ends early when all clients have reclaimed. */
+/* Seconds by which the grace period for reclaiming locks exceeds the NFS lease time. The extra time is needed
+ * because the grace period begins when the server starts, but clients can connect only after the virtual IP
+ * and all resources before it have started. A client that misses the grace period gets errors permanently. A
+ * generous value costs little, because the period ends as soon as all clients have reclaimed their locks. */
 #define GRACE_MORE 30
-/* The minimum NFS lease. Linux clients renew after two thirds of the lease, but never sooner than after five
- * seconds. With a shorter lease, a client that is idle for a while loses its locks and gets errors. */
+/* The minimum NFS lease time, in seconds. Linux clients renew their lease after two thirds of its time, but
+ * never sooner than after five seconds. With a shorter lease time, a client that is idle for a while would
+ * lose its locks and get errors. */
 #define LEASE_LEAST 10
 #define LEASE_MAX   120 /* ganesha's limit. */
 
@@ -25,7 +27,8 @@ static unsigned number_of(const char *path)
         return text_id(path) % 65535 + 1;
 }
 
-/* ganesha rejects a prefix length of 0, so such a network is written as its two halves. */
+/* Returns `client` in the form that ganesha's configuration requires. ganesha rejects a network with a prefix
+ * length of 0, so such a network is written as its two halves. */
 static const char *client_text(const char *client)
 {
         const char *bits = strchr(client, '/');
@@ -49,8 +52,9 @@ static void write_clients(const struct server *s, FILE *to)
         }
         fprintf(to, "; Access_Type = %s;%s }\n", s->read_only ? "RO" : "RW",
                 s->nfsv3 ? " Protocols = 3, 4;" : "");
-        /* Admit the health check. The first matching block applies, so this one restricts no configured
-         * client. */
+        /* Add a CLIENT block that lets the health check look up the export. It comes last because ganesha
+         * uses the first block that matches, so it cannot reduce the rights of a configured client with the
+         * same address. */
         fprintf(to, "  CLIENT { Clients = %s; Access_Type = MDONLY_RO; Squash = All_Squash; }\n",
                 probe_address(s));
 }
@@ -95,12 +99,13 @@ int settings_write(const struct server *s, FILE *to)
                 fputs(" Protocols = 4; Enable_NLM = false;", to);
         if (s->address[0])
                 fprintf(to, " Bind_addr = %s;", s->address);
-        /* Without this capability, NFS-Ganesha 6 exits unless it is told not to. Older versions only log
-         * the unknown setting. */
+        /* Without CAP_SYS_RESOURCE, or in a user namespace, NFS-Ganesha 6 cannot mark itself as an I/O
+         * flusher, and exits unless this setting allows the failure. Older versions do not know the setting,
+         * and only log it. */
         if (!privilege_has(CAP_SYS_RESOURCE) || privilege_in_user_namespace())
                 fputs(" Allow_Set_Io_Flusher_Fail = true;", to);
-        /* Use the backend fs_ng. On a second start, the backend "fs" would forget the clients that have not
-         * returned since the first. */
+        /* Use the recovery backend "fs_ng". If the server is restarted twice in quick succession, the backend
+         * "fs" would forget the clients that have not reconnected between the two starts. */
         fprintf(to,
                 " }\nNFSv4 { Lease_Lifetime = %d; Grace_Period = %d; RecoveryBackend = fs_ng; RecoveryRoot = \"%s\"; "
                 "Only_Numeric_Owners = true; }\nLOG { Default_Log_Level = EVENT; }\n",

@@ -22,8 +22,9 @@
 #include <time.h>
 #include <unistd.h>
 
-#define LOOK_MS   200
-#define ALIVE_FOR span_s(4) /* Time to wait for a status update, which is due every second. */
+#define LOOK_MS 200
+/* How long to wait for the target to update its status block. A running haven-pill does so every second. */
+#define ALIVE_FOR span_s(4)
 
 /* The parameters from standard input. */
 struct told {
@@ -124,8 +125,9 @@ static enum disk_refusal life_read(const struct giver *g, struct disk_life *ret_
         return disk_life_decode(block, g->header.uuid, (uint8_t)t->slot, &t->keys, ret_life);
 }
 
-/* Updates this node's block of pills, under a lock because several agents may run at once. If `pill` is NULL,
- * the block is written back unchanged. */
+/* Stores `pill` as this node's pill for the target node. The block also holds this node's pills for all other
+ * nodes, and several fence agents may run at once, so the update is made under a lock. If `pill` is NULL, the
+ * block is written back unchanged, which tests write access. */
 static int pill_write(const struct giver *g, const struct disk_pill *pill)
 {
         const struct told *t = g->told;
@@ -158,14 +160,21 @@ static void pause_ms(long ms)
 
 /* --- The action "off" --- */
 
-/* What the target's status block shows. SIGN_ANOTHER means that the boot ID has changed, but the previous
- * boot was never seen running. The new boot may have begun before the pill was written, so this proves no
- * reset. */
+/* What a new read of the target's status block shows:
+ *
+ *     SIGN_NONE     nothing conclusive
+ *     SIGN_TAKEN    the target has accepted the pill, and has an armed watchdog
+ *     SIGN_BOOTED   the target was seen running, and has since rebooted
+ *     SIGN_ANOTHER  the boot ID has changed, but the previous boot was never seen running
+ *
+ * SIGN_ANOTHER does not prove a reset, because the new boot may have begun before the pill was written. */
 enum sign { SIGN_NONE, SIGN_TAKEN, SIGN_BOOTED, SIGN_ANOTHER };
 
-/* Reads the target's status block and compares it with `life`. Only a change during the observation is
- * evidence about the present. The initial content may be from an earlier boot, while the current boot cannot
- * reach the disk or has only just started to write. */
+/* Reads the target's status block again and compares it with `life`, the content seen earlier. Sets `*alive`
+ * once the block's counter has changed, which shows that the target is running under that boot ID.
+ *
+ * Only a change that is observed here says anything about the present. The content that was read first may be
+ * left over from an earlier boot, if the current boot cannot reach the disk or has not written yet. */
 static enum sign look(const struct giver *g, struct disk_life *life, bool *alive)
 {
         struct disk_life now;
@@ -179,12 +188,14 @@ static enum sign look(const struct giver *g, struct disk_life *life, bool *alive
         *alive = true;
         life->count = now.count;
         life->watchdog = span_max(life->watchdog, now.watchdog);
-        /* A node without a watchdog may still reset itself, and then shows another boot ID. */
+        /* Without an armed watchdog, accepting the pill does not guarantee a reset, so keep waiting. The node
+         * may still reset itself, and then shows another boot ID. */
         return now.taken && now.watchdog.us ? SIGN_TAKEN : SIGN_NONE;
 }
 
-/* Waits until the target's watchdog must have fired. The watchdog got its last keepalive before the target
- * acknowledged the pill. */
+/* Waits until the target is certain to have been reset, after it has accepted the pill. The target stops the
+ * watchdog keepalives before it acknowledges a pill, so the watchdog fires within its timeout from this
+ * moment. Returns earlier if the target shows a new boot ID. Always returns 0 (success). */
 static int wait_for_the_watchdog(const struct giver *g, struct disk_life *life)
 {
         bool alive = true;
@@ -207,7 +218,8 @@ static span reset_time(const struct giver *g, const struct disk_life *life)
         return span_add(span_add(timing_stretched(life->watchdog), g->told->reset), span_s(3));
 }
 
-/* Returns true if the node's watchdog makes a pill reliable. Otherwise prints the reason. */
+/* Returns true if a pill can fence the node reliably: the node has an armed watchdog, and the fence device's
+ * timeout is long enough to wait for that watchdog. Otherwise prints the reason. */
 static bool watchdog_suffices(const struct giver *g, const struct disk_life *life)
 {
         span needs = span_add(reset_time(g, life), ALIVE_FOR);
@@ -269,8 +281,9 @@ static int off(const struct giver *g)
         return watchdog_suffices(g, &life) ? give(g, &life) : 1;
 }
 
-/* Tests everything that a pill needs. Never reports "off", because an unresponsive node may merely be cut off
- * from the disk. */
+/* Implements the action "status". Succeeds if a pill would work: this node can write to the disk, the target
+ * is updating its status block, and the target's watchdog is sufficient. The action never reports that the
+ * target is off, because a target that writes nothing may merely be cut off from the disk. */
 static int status(const struct giver *g)
 {
         struct disk_life first, now;

@@ -42,12 +42,14 @@ struct disk_pills {
         struct disk_pill to[DISK_NODES_MAX];
 };
 
-/* Return the byte offsets of a node's status block and of its pills. */
+/* disk_life_place() returns the byte offset on the disk of a node's status block. disk_pills_place() returns
+ * the offset of the block with the pills that the node has written. */
 uint64_t disk_life_place(uint8_t node);
 uint64_t disk_pills_place(uint8_t node);
 
-/* Encode and decode one block each. The first key authenticates a new block, and any key is accepted when
- * reading. With zero keys, tags are neither written nor verified. */
+/* The following functions encode and decode the status block and the block of pills. The first key
+ * authenticates a new block, and any key is accepted when reading. With zero keys, authentication tags are
+ * neither written nor verified. */
 void disk_life_encode(const struct disk_life *l, const uint8_t uuid[static DISK_UUID],
                       const struct disk_keys *keys, uint8_t block[static DISK_BLOCK]);
 enum disk_refusal disk_life_decode(const uint8_t block[static DISK_BLOCK],

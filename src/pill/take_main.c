@@ -88,8 +88,9 @@ static int look(struct pill *p)
         return 0;
 }
 
-/* Returns -ESTALE if the disk has been reinitialized. haven-core reports the remedy, because haven-disk
- * detects this too. */
+/* Returns -ESTALE if the disk has been reinitialized since it was opened, and otherwise 0 or a read error.
+ * The operator is not told the remedy here. If the disk is also the arbiter disk, haven-disk detects the same
+ * condition, and haven-core reports the remedy. */
 static int same_area(struct pill *p)
 {
         struct disk_header now;

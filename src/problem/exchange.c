@@ -7,11 +7,12 @@
 #include <string.h>
 
 #define PIECE_MAX 512
-/* An unacknowledged piece is repeated only in every fourth heartbeat. On a path that drops large packets, the
- * heartbeats in between still arrive. */
+/* An unacknowledged piece is repeated only in every fourth heartbeat. If the network drops large packets, the
+ * smaller heartbeats in between thus still arrive. */
 #define REPEAT_EVERY  4
 #define CONFIRM_EVERY span_s(5)
-/* Interval for a peer that has sent nothing, such as one that runs an earlier release. */
+/* How often this node announces its report to a peer from which nothing has arrived yet, for example because
+ * it runs an earlier release. */
 #define ANNOUNCE_EVERY span_s(1)
 /* Minimum interval between reports that differ only in causes and remedies. */
 #define TEXTS_EVERY    span_s(5)
@@ -19,7 +20,8 @@
 
 enum { FLAG_WANTS_ACK = 1 };
 
-/* A prefix of a report. A version has the instance in its upper half and a counter in its lower half. */
+/* A position in a report: which version of the report, and how many bytes from its start. The upper 32 bits
+ * of `version` are the sender's random instance number, and the lower 32 bits count its reports. */
 struct position {
         uint64_t version;
         uint32_t bytes;

@@ -21,13 +21,15 @@ int problem_list_append(struct problem_list *list, const struct problem *p);
 /* Returns the item with the same identity as `p`, or NULL. */
 struct problem *problem_list_find(const struct problem_list *list, const struct problem *p);
 
-/* Adds the report of the node named `reporter` to the cluster's list, which is kept sorted by identity. A
- * problem that several nodes report gets the earliest start time. Its texts come from the affected node, or
- * else from the first report. Nodes that merge the same reports in the same order therefore get the same
- * list. Returns 0 or -ENOMEM. */
+/* Adds the report of the node named `reporter` to the cluster's list. That list is kept in the order of
+ * problem_compare(), and has each problem only once. Returns 0 or -ENOMEM.
+ *
+ * If several nodes report the same problem, it gets the earliest start time. Its cause and remedy come from
+ * the node that the problem is about if that node reports it, and otherwise from the first report. Nodes that
+ * merge the same reports in the same order therefore get the same list. */
 int problem_list_merge(struct problem_list *cluster, const struct problem_list *report, const char *reporter);
-/* Sorts the list for display: confirmed problems first, then by severity, then the oldest first. Must not be
- * called before the last merge. */
+/* Sorts the list for display: confirmed problems first, then by severity, then the oldest first. This
+ * destroys the order that problem_list_merge() needs, so it must be called after the last merge. */
 void problem_list_rank(struct problem_list *list);
 
 /* Encodes a report as docs/protocol.md describes. The caller frees *ret_bytes. Returns 0 or -ENOMEM. */

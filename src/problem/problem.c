@@ -59,7 +59,7 @@ const char *problem_place(const struct problem *p, char text[static PROBLEM_PLAC
         const char *group = object_is(p, "group", p->group) ? "" : p->group;
         const char *node = object_is(p, "node", p->node) ? "" : p->node;
 
-        /* An arbiter is not on the node that reports it. */
+        /* The node of an arbiter problem is the node that observes it, so say "as seen by" and not "on". */
         if (strncmp(p->object, "arbiter ", strlen("arbiter ")) == 0) {
                 text_format(text, PROBLEM_PLACE_SIZE, "%s arbiter%s%s", p->object + strlen("arbiter "),
                             node[0] ? " as seen by " : "", node);

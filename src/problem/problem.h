@@ -29,7 +29,8 @@ struct problem_type {
         /* The node would probably fail to start the problem's group, or any group if the problem names
          * none. */
         bool disqualifies;
-        /* The condition is a lack of information. The cluster does not count as healthy while it lasts. */
+        /* The condition is a lack of information, such as a missing check result. The cluster does not count
+         * as healthy while it lasts, even before the problem is confirmed. */
         bool unknown;
         const char *remedy;
 };
@@ -48,8 +49,9 @@ struct problem {
         char remedy[PROBLEM_TEXT_SIZE];
 };
 
-/* Receives problems and names their subject. To report on another subject, copy the struct and change the
- * copy. */
+/* The argument `to` of all functions that report problems. It gives the table that receives them, the current
+ * time, and the group, object and node that they are about. To report on another subject, copy the struct and
+ * change the copy. */
 struct problem_sink {
         struct problem_table *table;
         const char *group;

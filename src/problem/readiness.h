@@ -9,20 +9,20 @@
  *
  * A failure is confirmed by a second probe. A check without a recent result is reported as unknown.
  *
- * A fault must be listed within 60 s. That time has to cover the interval, and either a probe that hangs or
- * two probes that fail just before `conclusive`. */
+ * Choose the timing so that a fault is listed within 60 s. In the worst case, a whole `interval` passes
+ * first. After that, either one probe hangs, or two probes each fail after just under `conclusive`. */
 #pragma once
 
 #include "problem/problem.h"
 
-/* Set the first five members, and leave the others zero. */
+/* The state of one check. The owner initializes the first five members, and leaves the others zero. */
 struct readiness {
         const char *what; /* the subject, for messages: "the fence device" */
         span interval;    /* time between probes that pass */
         span retry;       /* time between probes after a confirmed failure; zero means 5 s */
         /* A probe that fails after running this long needs no confirmation. Zero disables this. */
         span conclusive;
-        span usual; /* normal duration of a probe, which does not count as a delay */
+        span usual; /* How long a probe normally takes. A result counts as late only after this time. */
 
         bool running, has_result;
         instant started, answered;

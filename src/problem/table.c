@@ -17,8 +17,8 @@ struct entry {
 struct problem_table {
         size_t count;
         struct entry *entry[PROBLEM_REPORT_MAX];
-        /* Conditions of this pass that did not fit. The last entry is reserved for the problem that counts
-         * them. */
+        /* Number of conditions in this pass that did not fit into the table. The last slot of `entry` is
+         * reserved for the problem that reports this number. */
         size_t omitted;
         enum problem_severity omitted_severity;
         struct problem discarded; /* returned by problem_raise() for a condition that is not stored */

@@ -6,7 +6,7 @@
 
 #include "problem/list.h"
 
-/* Returns NULL if out of memory. */
+/* Creates an empty table. Returns NULL if out of memory. */
 struct problem_table *problem_table_new(void);
 void problem_table_free(struct problem_table *t);
 /* Ends a pass: forgets the conditions that were not raised, and replaces the contents of `report` with the

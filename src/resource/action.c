@@ -129,7 +129,9 @@ static void on_ended(void *user, int events)
 static void signal_all(const struct action *a, int signal_number)
 {
         if (kill(-a->pid, signal_number) == -1)
-                kill(a->pid, signal_number); /* The child has not called setsid() yet. */
+                /* The process group does not exist if the child has not called setsid() yet, so signal only
+                 * the child. */
+                kill(a->pid, signal_number);
 }
 
 static void go_on_ending(struct action *a)
@@ -143,7 +145,9 @@ static void go_on_ending(struct action *a)
                 a->ending = KILLED;
                 signal_all(a, SIGKILL);
                 break;
-        case KILLED: /* Stuck in the kernel. */ finish(a, -1); return;
+        case KILLED: /* The command has survived SIGKILL, so it is stuck in the kernel. Stop waiting for it. */
+                finish(a, -1);
+                return;
         }
         loop_timer_set(a->timer, ACTION_GRACE);
 }

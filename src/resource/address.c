@@ -50,7 +50,9 @@ static void on_address(void *user, struct address *a, enum address_event event, 
                 text = "";
         switch (event) {
         case ADDRESS_EV_TAKEN:
-                /* If the resource is already started, its interface had disappeared and has come back. */
+                /* This event normally completes a start. It also occurs for a resource that is already
+                 * started, when the address was added again after its interface had disappeared and come
+                 * back. That case is only logged. */
                 resource_say(r, r->state == RESOURCE_STARTED ? RESOURCE_EV_NOTE : RESOURCE_EV_STARTED, "%s",
                              text);
                 break;
@@ -61,8 +63,9 @@ static void on_address(void *user, struct address *a, enum address_event event, 
                              "%s", text);
                 break;
         case ADDRESS_EV_RELEASED:
-                /* During a stop, stop() reports the result itself. For a started resource, haven-core has
-                 * removed the address because the lease expired. */
+                /* If the resource is still in the started state, the address was removed because the node's
+                 * lease expired, so report that it is gone. During a regular stop there is nothing to report
+                 * here, because stop() reports the result itself. */
                 if (r->state == RESOURCE_STARTED)
                         resource_say(r, RESOURCE_EV_GONE, "%s", text);
                 break;
@@ -149,7 +152,9 @@ static void look(struct resource *r)
                 resource_say(r, RESOURCE_EV_ABSENT, "is not assigned to any interface");
                 return;
         }
-        if (r->on_standby) { /* The address must be removed, not adopted. */
+        /* The group does not run on this node, so the address must be removed instead of being adopted as a
+         * running resource. */
+        if (r->on_standby) {
                 resource_say(
                         r, RESOURCE_EV_NOTE,
                         "was found on an interface of this node, although its group is not running here; "
@@ -161,8 +166,8 @@ static void look(struct resource *r)
         resource_say(r, RESOURCE_EV_PRESENT, "%s", "");
 }
 
-/* Ignores the start timeout while the address waits for its interface. An interface can take minutes to
- * appear, and that is not a failure. */
+/* Returns true if the expiry of the start timeout must be ignored, which is the case while the address waits
+ * for its network interface to appear. An interface can take minutes to appear, and that is not a failure. */
 static bool expired(struct resource *r)
 {
         return r->state == RESOURCE_STARTING && address_state(of(r)->address) == ADDRESS_WAITING;
@@ -205,8 +210,8 @@ static const char *shown(const struct resource *r)
         return waits && r->state != RESOURCE_STOPPED ? "waiting" : NULL;
 }
 
-/* Raises the problem for the address's network, so that one problem covers all addresses of that network in
- * all groups. */
+/* Reports a problem under the name of the address's network instead of the address itself. All addresses of
+ * that network, in all groups, then share one entry in the list of problems. */
 static void raise_for_network(const struct resource *r, const struct problem_sink *to,
                               const struct problem_type *type, const char *cause)
 {
@@ -228,7 +233,8 @@ static void readiness(struct resource *r, const struct problem_sink *to)
         struct address_findings found;
 
         address_findings(of(r)->address, &found);
-        cluster.node = ""; /* All nodes see the same conflict. */
+        /* All nodes see the same conflict, so report it for the whole cluster instead of for this node. */
+        cluster.node = "";
         if (found.conflict[0])
                 problem_raise(&cluster, &address_conflict, "%s", found.conflict);
         if (found.unverified[0])

@@ -36,7 +36,7 @@
 #define SERVICE   ".service"
 #define FLOCK     "/usr/bin/flock"
 #define KEEP_MOST                                                                                            \
-        UINT64_MAX /* No timeout: havend limits its own shutdown, and haven-core's exit frees the lock. */
+        UINT64_MAX /* The stop timeout of the companion unit of bus_keep(): infinite. No timeout is needed, because havend limits the duration of its own shutdown, and the lock is released when haven-core exits. */
 #define KEEPER_NAME 300
 
 struct bus {
@@ -49,7 +49,9 @@ struct bus {
         bool met;                 /* A connection has been established at least once. */
         bool processing;
         struct bus_unit *units;
-        struct bus_unit *next; /* The next unit to notify; updated if a callback frees it. */
+        /* While callbacks are being called for all units, the unit whose turn is next. bus_unit_free()
+         * advances this pointer if a callback frees that unit. */
+        struct bus_unit *next;
         char trouble[160];
 };
 
@@ -225,7 +227,8 @@ static int listen_to_unit(struct bus_unit *u)
                                                 "PropertiesChanged", on_properties, NULL, u);
 }
 
-/* systemd sends signals only while at least one client has subscribed. */
+/* Asks systemd to send signals about jobs and units. systemd sends them only while at least one client has
+ * subscribed. */
 static int subscribe(struct bus *b)
 {
         return b->lib.sd_bus_call_method_async(b->bus, NULL, MANAGER, MANAGER_PATH, MANAGER_METHODS,
@@ -234,15 +237,17 @@ static int subscribe(struct bus *b)
 
 static void tell_again(struct bus *b)
 {
-        /* The callbacks send requests. If sending fails, the next process() detects it. */
+        /* The `on_again` callbacks send new requests. Errors need no handling here: if the connection is
+         * broken again, the next call of process() detects that. */
         for (struct bus_unit *u = b->units; u; u = b->next) {
                 b->next = u->next;
                 u->events->on_again(u->user);
         }
 }
 
-/* Handles systemd's return to the bus. systemd leaves the bus when it reexecutes itself, while the connection
- * to the broker stays up. */
+/* Handles the signal that systemd has reappeared on the bus, by subscribing again and letting all units
+ * repeat their requests. systemd leaves the bus and returns when it reexecutes itself. haven's own connection
+ * to the D-Bus broker stays up during that time. */
 static int on_owner(sd_bus_message *m, void *user, sd_bus_error *ret_error)
 {
         struct bus *b = user;
@@ -410,7 +415,9 @@ static enum bus_error kind_of(const char *name)
                                             "org.freedesktop.DBus.Error.AccessDenied",
                                             NULL};
 
-        /* If systemd is absent, the broker replies instead, and might fail to activate it. */
+        /* While systemd is not on the bus, the D-Bus broker sends the error reply instead. An error beginning
+         * with SPAWN means that the broker tried to launch systemd and failed. These errors are temporary,
+         * unless this machine does not run systemd at all. */
         if (is_one_of(name, away) || !strncmp(name, SPAWN, strlen(SPAWN)))
                 return booted() ? BUS_AWAY : BUS_NEVER;
         return is_one_of(name, never) ? BUS_NEVER : BUS_REFUSED;
@@ -470,7 +477,8 @@ static int on_looked(sd_bus_message *m, void *user, sd_bus_error *ret_error)
         (void)ret_error;
         u->look = u->b->lib.sd_bus_slot_unref(u->look);
         if (read_error(u->b, m, &error, &text)) {
-                /* A denied query says nothing about the unit. */
+                /* If access is denied, the unit itself might be fine. Report BUS_REFUSED, because BUS_NEVER
+                 * would mean that the unit is unusable. */
                 bool denied = error == BUS_NEVER && is_access_denied(u->b, m);
                 u->events->on_look_failed(u->user, denied ? BUS_REFUSED : error, text);
                 return 0;
@@ -491,7 +499,9 @@ static int on_looked(sd_bus_message *m, void *user, sd_bus_error *ret_error)
         r = take_names(u, id, path);
         if (r > 0)
                 r = listen_to_unit(u);
-        /* After installing a new match, query again to catch changes made before the match existed. */
+        /* If listen_to_unit() has just subscribed to the unit's signals, query the state again, because a
+         * change just before the subscription would otherwise be missed. Also send a query that was requested
+         * while this one was in progress. */
         if (r > 0 || u->look_again)
                 bus_look(u);
         u->events->on_state(u->user, &state);
@@ -594,7 +604,9 @@ int bus_query_load(struct bus_unit *u)
                 int r = connect_bus(b);
                 if (r < 0)
                         return r;
-                tell_again(b); /* Connecting has cleared the reconnection timer, which would do this. */
+                /* The reconnection timer normally calls `on_again` for all units after it has reconnected.
+                 * connect_bus() has just canceled that timer, so notify the units here. */
+                tell_again(b);
         }
         u->load_query = b->lib.sd_bus_slot_unref(u->load_query);
         return sent(b, b->lib.sd_bus_call_method_async(b->bus, &u->load_query, MANAGER, MANAGER_PATH,

@@ -61,9 +61,10 @@ struct bus_unit_events {
         void (*on_order_failed)(void *user, enum bus_order order, enum bus_error error, const char *text);
 };
 
-/* Returns NULL if memory runs out. The connection is opened by the first request for a unit. */
+/* Creates the connection object, or returns NULL if memory runs out. The connection to systemd is not opened
+ * until the first request for a unit. */
 struct bus *bus_new(uv_loop_t *loop);
-/* All units of the bus must have been freed before this call. */
+/* Closes the connection and frees `b`. All units of the bus must have been freed before this call. */
 void bus_free(struct bus *b);
 
 /* Registers a unit. `events` must remain valid until the unit is freed. Returns NULL if memory runs out. */
@@ -71,8 +72,9 @@ struct bus_unit *bus_unit_new(struct bus *b, const char *unit, const struct bus_
                               void *user);
 void bus_unit_free(struct bus_unit *u);
 
-/* bus_look() queries the state of the unit, and bus_order() sends a command. Neither invokes a callback
- * before it returns. A new command discards the reply to an earlier one. If a query is already in progress,
+/* bus_look() asks systemd for the state of the unit, and bus_order() sends a command for the unit. The result
+ * arrives later through a callback, never before the function has returned. If the reply to an earlier
+ * command is still outstanding, bus_order() discards that reply. If a query is already in progress,
  * bus_look() schedules another one after it.
  *
  * Both return 0, or a negative errno if there is currently no connection. bus_trouble() then gives the
@@ -84,10 +86,14 @@ int bus_order(struct bus_unit *u, enum bus_order order);
  * bus_look(), and has the same return values. The reply to an earlier query is discarded. If the connection
  * breaks, no reply arrives. */
 int bus_query_load(struct bus_unit *u);
-/* Keeps the unit running during a system shutdown for as long as any process holds an flock(2) on the file
- * `lock`. systemd would otherwise stop all units at once. The function creates a companion unit without a
- * process, which is ordered after this unit and whose stop command waits for the lock. The companion unit is
- * harmless once haven no longer manages the unit, because no process holds the lock then. */
+/* Keeps the unit running during a system shutdown for as long as any process holds an exclusive flock(2) on
+ * the file `lock`. Without this, systemd would stop the unit at the same time as havend, before haven has
+ * moved it to another node.
+ *
+ * The function creates a companion unit that has no process and whose stop command waits for the lock. The
+ * companion unit is ordered after this unit, so systemd stops this unit only when the companion has stopped.
+ * The companion unit is harmless once haven no longer manages the unit, because no process holds the lock
+ * then. */
 void bus_keep(struct bus_unit *u, const char *lock);
 /* Returns the reason why systemd is currently unreachable, or "" while it responds. */
 const char *bus_trouble(const struct bus *b);

@@ -14,7 +14,9 @@
 #include <unistd.h>
 
 #define EVENTS_SIZE 256
-#define KILL_ROUNDS 10 /* Before Linux 5.14 there is no cgroup.kill, and killing races with fork(). */
+/* How often to kill the processes of a cgroup one by one on kernels before Linux 5.14, which lack
+ * cgroup.kill. One round is not enough, because a process can fork in the meantime. */
+#define KILL_ROUNDS 10
 
 static void append_name(char *path, const char *name)
 {
@@ -45,9 +47,10 @@ int resource_cgroup_make(const char *path)
         *strrchr(above, '/') = '\0';
         if (mkdir(above, 0755) == -1 && errno != EEXIST)
                 return -errno;
-        /* Replace an existing empty cgroup. Since Linux 6.14, a process that is cloned into a previously
-         * killed cgroup dies immediately, because the kernel compares that cgroup's kill count with the count
-         * of the parent's cgroup. */
+        /* Remove an existing empty cgroup and create it again, because it might have been killed through
+         * cgroup.kill earlier. Since Linux 6.14, a process that is cloned directly into such a cgroup is
+         * killed immediately. The kernel counts the kills of each cgroup, and kills the new process if the
+         * count differs from that of its parent's cgroup. */
         rmdir(path);
         return mkdir(path, 0755) == -1 && errno != EEXIST ? -errno : 0;
 }
@@ -60,7 +63,9 @@ void resource_cgroup_remove(const char *path)
                 return;
         snprintf(above, sizeof(above), "%s", path);
         *strrchr(above, '/') = '\0';
-        rmdir(above); /* This fails, as intended, while the group has another resource's cgroup. */
+        /* Also remove the group's cgroup. This fails, as intended, if it still contains the cgroup of another
+         * resource. */
+        rmdir(above);
 }
 
 /* Calls `fn` for each process in the cgroup until `fn` returns true. Returns true in that case. */

@@ -2,9 +2,12 @@
  * a copy.
  *
  * haven-data (src/data) manages the server on every node of the group for as long as havend runs. This file
- * sends it the desired state, and turns its reports into resource events. The resource is `started` on the
- * primary, and `stopped` on the replicas. A primary that stops can never resume its epoch (K5). It is
- * therefore not restarted in place; the cluster assigns a new epoch to this or another node. */
+ * sends the desired state to haven-data, and turns haven-data's reports into resource events. The resource is
+ * `started` on the primary, and `stopped` on the replicas.
+ *
+ * An epoch is one assignment of the group to a node. A server that has stopped being the primary may not
+ * become the primary again in the same epoch (rule K5 in docs/rules.md). A failed primary is therefore never
+ * restarted in place; the cluster assigns the group to this or another node with a new epoch. */
 #include "resource/copy.h"
 
 #include "base/log.h"
@@ -23,17 +26,19 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* If a resource that uses the data takes this long to stop, it is waiting for a write that will never be
- * confirmed. */
+/* If a resource that uses the data has not stopped after this time, haven assumes that the resource is
+ * blocked in a write that no replica will confirm. See is_lost(). */
 #define GIVES_UP span_s(10)
 #define TICK     span_ms(500)
 #define KILLS_IN span_s(3) /* The time for haven-data to kill a hung primary. */
 
 struct database {
         struct resource r;
-        struct copy_process *process; /* NULL if this node has no copy, or before the first copies(). */
-        const struct config *of;      /* The configuration from which the settings were built. */
-        uint64_t named;               /* The nodes that the settings name. */
+        /* The supervisor of haven-data. NULL if this node has no copy, or before the first call of
+         * copies(). */
+        struct copy_process *process;
+        const struct config *of; /* The configuration from which the settings were built. */
+        uint64_t named;          /* A bit mask of the nodes whose names are in haven-data's settings. */
         struct data_node node[NODES_MAX];
         struct cluster_copies copies; /* The desired state according to the cluster. */
         bool rests;            /* The server is to be shut down, because no clients are to be served. */
@@ -41,7 +46,9 @@ struct database {
         instant closing;       /* When `closes` became true. */
         struct data_want want; /* The last desired state that was sent to haven-data. */
         uint32_t orders;
-        uint64_t since; /* The number of the first command that had the current goal. */
+        /* The command number (`order`) of the first command that asked haven-data for the current goal. A
+         * report with a lower number predates that goal. */
+        uint64_t since;
         struct copy_view view;
         struct copy_health health;
         struct copy_placement placement;
@@ -73,9 +80,10 @@ static const struct config_group *find_group(const struct resource *r)
         return g < 0 ? NULL : &c->group[g];
 }
 
-/* Returns the nodes that haven-data must know by name: the members of the group, and former members for which
- * the database must wait (K2) or still waits. haven-data needs their names to remove them from the
- * synchronous set. */
+/* Returns a bit mask of the nodes whose names haven-data needs. These are the group's nodes, plus any node
+ * that has been removed from the group but is still recorded as a synchronous replica, or whose confirmation
+ * of writes the primary still waits for (K2). haven-data needs the name of such a node to remove it from the
+ * database's list of synchronous replicas. */
 static uint64_t nodes_of(const struct database *c, const struct config_group *g)
 {
         uint64_t nodes = c->copies.current | c->copies.wait | c->view.is.waits;
@@ -149,10 +157,14 @@ static enum data_begin begin_with(enum copies_begin begin)
         }
 }
 
-/* Returns true if haven-data may fail the writes that are waiting for a replica. Once the group is stopping,
- * this node may no longer ask to shrink the synchronous set (rule 12). A process that waits for a failed
- * replica would then wait forever and could not be stopped. Its writes have not been acknowledged, so failing
- * them is safe. */
+/* Returns true if haven-data may abort, with an error, the writes that are waiting for a replica's
+ * confirmation.
+ *
+ * This is necessary while the resources that use the data are being stopped. At that stage, this node may no
+ * longer ask the leader to remove a failed replica from the synchronous set (rule 12). A process whose write
+ * waits for that replica would therefore block forever and could not be stopped. The writes are given up once
+ * the lease has expired, the cluster has issued a newer epoch, or the stop has lasted for GIVES_UP. Aborting
+ * them is safe, because they have not been acknowledged. */
 static bool is_lost(const struct database *c)
 {
         instant now = instant_now();
@@ -163,8 +175,8 @@ static bool is_lost(const struct database *c)
                 instant_reached(now, instant_add(c->closing, GIVES_UP)));
 }
 
-/* Returns the replication delay in seconds. A replica is not delayed while it is still recorded as
- * synchronous (K9). */
+/* Returns the number of seconds by which this node's replica must delay applying changes, as configured for a
+ * delayed replica. Returns 0 while the replica is still recorded as synchronous (K9). */
 static uint32_t delay_of(const struct database *c)
 {
         int self = c->r.world->setup.self;
@@ -221,8 +233,10 @@ static bool is_same_goal(const struct data_want *a, const struct data_want *b)
         return a->goal == b->goal && (a->goal != DATA_LEAD || epoch_equal(a->epoch, b->epoch));
 }
 
-/* The upper half of a command number (`order`) holds the low bits of the revision from which the command
- * derives, so that a report also identifies that revision. JSON numbers are exact up to 53 bits. */
+/* Each command to haven-data has a number (`order`), which haven-data repeats in its reports. The low 32 bits
+ * are a counter. The bits above them hold the low REVISION_BITS bits of `copies.revision`, so that a report
+ * also shows which revision of the cluster's instructions it answers. No more bits are used, because JSON
+ * numbers are exact only up to 53 bits. */
 #define REVISION_BITS 20
 #define REVISION_MASK ((1U << REVISION_BITS) - 1)
 
@@ -265,9 +279,11 @@ static bool has_left(const struct database *c)
         return c->view.heard && !epoch_none(left) && epoch_compare(left, epoch_of(&c->r)) >= 0;
 }
 
-/* Returns true for a server that was already running before haven took over. Such a server keeps serving
- * until the group has an owner, but is not the primary of any epoch (take_step() in src/data/turn.c). A
- * server that has been the cluster's primary, or must replicate from another node, is stopped instead. */
+/* Returns true if the server may keep accepting writes although haven has not made it the primary. This
+ * applies to a server that was already running before haven began to manage it. Such a server keeps serving
+ * until the cluster assigns the group to a node, but does not count as the primary of any epoch (see
+ * take_step() in src/data/turn.c). The exception does not apply to a server that has ever been the cluster's
+ * primary, or that must replicate from another node. */
 static bool serves_on(const struct database *c)
 {
         const struct data_is *is = &c->view.is;
@@ -276,8 +292,9 @@ static bool serves_on(const struct database *c)
                (is->data == DATA_COPY_FOUND || is->data == DATA_COPY_NONE);
 }
 
-/* Returns true if haven-data has received the current goal, and the server is not the primary of any
- * epoch. */
+/* Returns true if the resource counts as stopped. That is the case when haven-data has received the current
+ * goal, and reports that the server is not the primary of any epoch. The server itself can still be running,
+ * for example as a replica. */
 static bool has_stopped(const struct database *c)
 {
         const struct data_is *is = &c->view.is;
@@ -328,9 +345,13 @@ static void on_trouble(void *user, const char *text)
 {
         struct database *c = user;
 
-        c->view.is.stalled = false; /* The probe has ended together with haven-data. */
+        /* `stalled` means that haven-data's probe of the server is waiting for a reply. That probe ended when
+         * haven-data exited. */
+        c->view.is.stalled = false;
         c->hang.silent = SPAN_ZERO;
-        if (!c->view.heard) /* haven-data has already logged why it cannot start. */
+        /* If haven-data has exited without ever reporting, it could not start, and has already logged the
+         * reason itself. */
+        if (!c->view.heard)
                 return;
         log_warning("%s %s: %s; starting it again", c->r.kind->name, c->r.config.name, text);
 }
@@ -390,7 +411,9 @@ static void on_tick(void *user)
         copy_switchover_step(&c->switchover, &c->r, &c->placement);
         if (c->process)
                 check_for_hang(c);
-        if (c->switchover.delays) { /* The group calls catches_up() again if it is still waiting. */
+        /* The group is waiting for this replica to catch up. Send an event so that the group calls
+         * catches_up() again, which sets `delays` again if the wait continues. */
+        if (c->switchover.delays) {
                 c->switchover.delays = false;
                 resource_say(&c->r, RESOURCE_EV_COPY, "%s", "");
         }
@@ -405,7 +428,8 @@ static int init(struct resource *r)
         if (r->world->setup.cgroup_root[0])
                 text_format(root, sizeof(root), "%s.data", r->world->setup.cgroup_root);
         resource_cgroup_path(root, r->group, r->config.name, of(r)->cgroup);
-        /* DRBD has no server that could hang, and applies each write before confirming it. */
+        /* DRBD needs no periodic timer. It has no server process that could hang, and its replica never has
+         * to catch up before a switchover, because each write is applied before it is confirmed. */
         if (r->config.kind == RESOURCE_DRBD)
                 return 0;
         of(r)->tick = loop_timer_new(r->world->setup.loop, on_tick, r);
@@ -428,7 +452,8 @@ static void forget_kill(struct database *c)
         c->emptied = NULL;
 }
 
-/* A resource that a reload has just added gets its desired state later, through copies(). */
+/* Asks haven-data to make the server the primary. If a reload has just added the resource, haven-data is not
+ * running yet, and the request is sent by the next call of copies(). */
 static void start(struct resource *r)
 {
         forget_kill(of(r));
@@ -448,8 +473,9 @@ static void stop(struct resource *r)
                 judge(of(r));
 }
 
-/* haven-data takes over the server that an earlier haven-core has left running. It might first have to wait
- * for the previous haven-data to exit. */
+/* Probes whether the server that an earlier haven-core has left running is still the primary. The answer
+ * arrives in a report from the new haven-data, which takes over that server. The probe may take up to the
+ * start timeout, because the new haven-data might first have to wait for the previous one to exit. */
 static void look(struct resource *r)
 {
         pass_on(of(r));

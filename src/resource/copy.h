@@ -9,21 +9,29 @@
 #include <stdint.h>
 
 struct copy_view {
-        /* haven-data has reported since this haven-core started; otherwise the report is invalid. */
+        /* True once haven-data has sent a report to this haven-core process. Until then, `is` holds no valid
+         * report. */
         bool heard;
-        instant heard_at;             /* When the latest report arrived. */
-        uint32_t revision;            /* The revision of struct cluster_copies to which `is` responds. */
-        bool unresponsive;            /* The server is suspected of hanging. */
-        struct copy_process *process; /* NULL if this node has no copy. */
-        struct data_is is; /* The latest report; node masks and indices are those of the configuration. */
+        instant heard_at; /* When the latest report arrived. */
+        /* The revision of the cluster's instructions (struct cluster_copies) that haven-data had received
+         * when it sent the report `is`. */
+        uint32_t revision;
+        bool unresponsive; /* The server is suspected of hanging. */
+        /* The supervisor of haven-data, or NULL if this node has no copy of the data. */
+        struct copy_process *process;
+        /* The latest report from haven-data. Its node numbers, and the bits of its node masks, are indices
+         * into config.node. */
+        struct data_is is;
 };
 
-/* The results of placement that affect this node's copy. */
+/* What the database resource on this node needs to know about the cluster's plans for placing its group. */
 struct copy_placement {
         struct epoch
-                /* The epoch in which this node takes over from a primary that is still serving, if any. */
+                /* If a switchover to this node is in progress and the old primary is still serving, the epoch
+                 * in which this node will take over. Otherwise zero. */
                 switchover;
-        /* Another node is fully eligible. Set only during a switchover or for an unresponsive server. */
+        /* True if the group could run on another node without any restriction. This is computed only during a
+         * switchover to this node or while the local server is unresponsive, and is false at other times. */
         bool alternative;
 };
 

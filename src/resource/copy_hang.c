@@ -6,7 +6,9 @@
 
 #define STEP_MOST      span_s(1)
 #define SUSPECTED_MOST span_s(10)
-#define SILENT_LEAST   span_s(15) /* haven-data waits for up to 10 s between attempts. */
+/* The shortest time without a report after which haven-data counts as unresponsive. A working haven-data can
+ * pause for up to 10 s between its attempts to start the server. */
+#define SILENT_LEAST span_s(15)
 
 static const struct problem_type server_hung = {
         .code = "data-server-hung",

@@ -5,8 +5,12 @@
 #include "base/text.h"
 #include "problem/problem.h"
 
-#define STALE_AFTER   span_s(15) /* haven-data reports every second, and every 10 s while it keeps failing. */
-#define FAILING_AFTER span_s(15) /* Failures during a switchover end sooner than this. */
+/* A report counts as outdated after this time. haven-data normally reports every second, and every 10 s while
+ * the server keeps failing. */
+#define STALE_AFTER span_s(15)
+/* The server is reported as failing only after its failures have continued for this long. The transient
+ * failures during a switchover end sooner. */
+#define FAILING_AFTER span_s(15)
 
 static const struct problem_type state_unknown = {
         .code = "data-state-unknown",
@@ -150,8 +154,10 @@ static bool is_serving(const struct data_is *is)
         return is->role == DATA_ROLE_LEADER || is->role == DATA_ROLE_FOLLOWER;
 }
 
-/* A server that cannot start alternates between "starting" and "failed", so a series of failures ends only when the server
- * works, or when no further failure is reported. */
+/* Records the time of the report, and tracks whether the server keeps failing. A server that cannot start
+ * alternates between "starting" and "failed", so a report of "starting" does not end a series of failures.
+ * The series ends when the server works or is meant to be down, or when no failure has been reported for
+ * STALE_AFTER. */
 void copy_health_update(struct copy_health *h, const struct data_want *want, const struct data_is *is)
 {
         bool stays_down = is->role == DATA_ROLE_DOWN && want->alone;

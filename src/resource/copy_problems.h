@@ -6,11 +6,16 @@
 
 /* Initialize this struct with zeros. */
 struct copy_health {
-        /* The time of the last report; before any report, that of the first readiness pass. */
+        /* The time of haven-data's last report. Before the first report, the time at which copy_problems()
+         * was first called. */
         instant reported;
-        instant unasked; /* Since when the running server has not answered queries; zero if it answers. */
-        instant first_failed, last_failed; /* The current series of failure reports; zero if there is none. */
-        char failure[DATA_TEXT];           /* The message of the last failure report. */
+        /* The time since which the running server has not answered haven-data's queries; zero while it
+         * answers. */
+        instant unasked;
+        /* The times of the first and the latest report in the current series of failure reports; zero if the
+         * server is not failing. */
+        instant first_failed, last_failed;
+        char failure[DATA_TEXT]; /* The message of the last failure report. */
 };
 
 /* Updates `h`. Call it for each report of haven-data. */

@@ -19,7 +19,8 @@
 #define PAUSE_FIRST span_ms(100) /* The first delay before haven-data is restarted. */
 #define PAUSE_MOST  span_s(10)   /* The delay doubles each time, up to this limit. */
 #define LIVES_WELL  span_s(30)   /* The delay is reset after haven-data has run this long. */
-/* The time to exit after its socket is closed; haven-data might be waiting for a disk. */
+/* How long haven-data may take to exit after its socket has been closed, before it is killed. haven-data
+ * might be waiting for a disk. */
 #define EXIT_PATIENCE span_s(5)
 #define AT_ONCE       16 /* The maximum number of messages read in one loop iteration. */
 
@@ -30,7 +31,9 @@ struct copy_process {
         struct data_settings settings, next; /* The settings in effect, and those for the next haven-data. */
         struct data_report report;
         struct data_want want;
-        bool wanted, unsent; /* `want` has been set; the last message could not be sent yet. */
+        /* `wanted` is true once `want` has been set. `unsent` is true if the last message to haven-data could
+         * not be sent yet. */
+        bool wanted, unsent;
         const struct copy_process_events *events;
         void *user;
 
@@ -42,8 +45,12 @@ struct copy_process {
         struct loop_timer *timer; /* The restart delay, or the timeout of an exit or server shutdown. */
 
         bool leaves; /* The socket is closed; a new haven-data starts once the old one has exited. */
-        bool stops;  /* The server must stop first, because its data directory changes or it is withdrawn. */
-        bool for_good;              /* Set by copy_process_end(). */
+        /* The server is being shut down, because its data directory changes or because copy_process_end() was
+         * called. */
+        bool stops;
+        /* Set by copy_process_end(): haven-data is not restarted, and this struct is freed when haven-data
+         * has exited. */
+        bool for_good;
         struct copy_process *other; /* The next entry in world->ending. */
 };
 
@@ -341,8 +348,9 @@ static bool is_same(const struct data_settings *a, const struct data_settings *b
 
 void copy_process_renew(struct copy_process *p, const struct data_settings *settings)
 {
-        /* A DRBD device is not stopped here, because other resources might be using it. Its haven-data
-         * handles the change. */
+        /* If the data directory of a database changes, the server must be stopped first. DRBD (which has a
+         * `disk`) is excluded, because other resources might be using the device. The new haven-data applies
+         * such a change to DRBD itself. */
         bool moved = settings->disk[0] == '\0' && strcmp(p->settings.data, settings->data) != 0;
 
         if (is_same(&p->next, settings))

@@ -32,7 +32,8 @@ bool copy_process_runs(const struct copy_process *p);
 void copy_process_kill(struct copy_process *p);
 /* Forwards a request of `haven database`. Returns false if haven-data cannot receive it now. */
 bool copy_process_call(struct copy_process *p, const struct data_call *call);
-/* Returns the latest report of the running haven-data, or all zeros if it has sent none. */
+/* Returns the latest `struct data_report` that the running haven-data has sent, or all zeros if it has sent
+ * none. */
 const struct data_report *copy_process_report(const struct copy_process *p);
 /* Returns the next entry in the list world->ending. */
 struct copy_process *copy_process_next(const struct copy_process *p);

@@ -4,7 +4,9 @@
 
 #include "problem/problem.h"
 
-#define LONGEST_WAIT span_s(60) /* At shutdown, havend waits only 90 s for a stop to begin. */
+/* The longest time that a switchover waits for the replica to catch up. It must be less than the 90 s for
+ * which a havend that is shutting down waits for its groups to begin stopping. */
+#define LONGEST_WAIT span_s(60)
 
 static const struct problem_type replica_lagging = {
         .code = "data-replica-lagging",

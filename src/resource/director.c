@@ -25,11 +25,18 @@
 struct director_resource {
         struct resource r;
         struct director *director;
-        char why[PLAN_WHY];                 /* Why the director has no valid plan; "" once it has had one. */
+        /* The reason why the director has no valid plan (the description of its services and real servers).
+         * This is "" once the director has had a valid plan. */
+        char why[PLAN_WHY];
         char file_error[PROBLEM_TEXT_SIZE]; /* The error found when the files were last read. */
-        struct plan files;                  /* Only the list of files, as last read, whether valid or not. */
-        bool unread;                        /* The configuration was applied before its files were read. */
-        struct director_look *look;         /* NULL if the director has never had any files. */
+        /* The ldirectord files as they were last read, whether valid or not. Only the file list of this plan
+         * is used. */
+        struct plan files;
+        /* True if the configuration has been applied, but its ldirectord files have not been read yet. */
+        bool unread;
+        /* The worker thread that checks the files for changes. NULL if the director has never had any
+         * files. */
+        struct director_look *look;
         struct loop_timer *watch;
 };
 
@@ -61,8 +68,9 @@ static void on_event(void *user, enum director_event event, const char *text)
         }
 }
 
-/* Makes a private copy of the settings that cannot change without a new director. The pools and services are
- * left out, because they are part of the plan. */
+/* Replaces `r->config.director` with a private copy, which stays valid across reloads. The copy holds only
+ * the settings that cannot change while the director exists. The pools, services and ldirectord files are
+ * left out, because they are part of the plan. Returns 0 or -ENOMEM. */
 static int keep_settings(struct resource *r)
 {
         struct config_director *own = malloc(sizeof(*own));
@@ -227,8 +235,8 @@ static void on_looked(void *user, struct looked *l)
         judge(r);
 }
 
-/* Starts to monitor the files. The first check runs in the next loop iteration, because the receiver of its
- * events does not exist yet. */
+/* Starts to monitor the ldirectord files for changes. The first check is deferred to the next loop iteration,
+ * because it can report events, and the group that receives them might still be under construction. */
 static int watch_files(struct resource *r)
 {
         struct director_resource *d = of(r);
@@ -269,11 +277,16 @@ static bool is_director(const struct resource_world *world, const struct config_
         return false;
 }
 
-/* Builds the plan for `config` without blocking the event loop. Normally a worker thread has built the plan
- * in advance. Otherwise the last valid plan is used until the files have been read again. If there is none
- * and haven-core is still starting up, nothing depends on the loop yet, so the files are read immediately. In
- * the remaining case, such as a director that a reload brings back, the result is PLAN_UNREAD and the
- * director can start once the files are read. */
+/* Builds the plan for `config` without blocking the running event loop on file I/O. The cases are, in this
+ * order:
+ *
+ * 1. There are no ldirectord files, or a worker thread has already built the plan (the normal case). That
+ *    plan is returned.
+ * 2. The run directory holds a last valid version of the files. The plan is built from that version. The
+ *    result is PLAN_UNREAD, so that the actual files are read afterward.
+ * 3. haven-core is still starting up, so blocking does no harm. The files are read immediately.
+ * 4. Otherwise, for example when a reload brings a director back, the result is PLAN_UNREAD. The director can
+ *    start once the worker thread has read the files. */
 static int make_plan(const struct resource *r, const struct config_director *config, struct plan *ret_plan,
                      char why[static PLAN_WHY])
 {

@@ -62,7 +62,8 @@ static bool is_kept(const char *path, const char *of_path)
         return strncmp(line, "# ", 2) == 0 && strcmp(line + 2, of_path) == 0;
 }
 
-/* The resulting plan lists the original files, not the saved copies. */
+/* Builds a plan from the saved copies, and then puts the paths of the original files into its file list, so
+ * that the originals are the ones monitored for changes. */
 bool director_take_kept(const struct resource *r, const struct config_director *config, struct plan *plan)
 {
         struct config_director before = *config;

@@ -5,8 +5,8 @@
 #include "director/plan.h"
 #include "resource/kind.h"
 
-/* Saves the contents of the plan's files, and frees them in the plan. A file is not saved if the total size
- * would exceed PLAN_TEXT_MAX. */
+/* Saves the contents of the plan's ldirectord files in the run directory, and then frees those contents in
+ * the plan. A file is not saved if the total size would exceed PLAN_TEXT_MAX. */
 void director_keep(const struct resource *r, struct plan *p);
 /* Replaces `plan`, which is invalid or unread, with a plan built from the saved files. Returns false if there
  * is no usable saved version. */

@@ -9,10 +9,14 @@
 struct director_look;
 
 struct looked {
-        struct plan files; /* Only the list of files as passed in, with the result of the check. */
-        bool read;        /* The files were read, after a change or on request; the fields below are valid. */
-        struct plan plan; /* The plan that plan_put_files() built from all files. */
-        int error;        /* The return value of plan_put_files(). */
+        /* The files that were passed to director_look_at(), each marked as changed or unchanged. Only the
+         * file list of this plan is used. */
+        struct plan files;
+        /* True if the files were read, because one had changed or because the caller asked for it. The fields
+         * below are valid only in that case. */
+        bool read;
+        struct plan plan;   /* The plan that plan_put_files() built from all files. */
+        int error;          /* The return value of plan_put_files(). */
         char why[PLAN_WHY]; /* The error message of plan_put_files(). */
 };
 

@@ -25,8 +25,9 @@ struct engine {
         size_t group_count;
         struct group_run *group[GROUPS_MAX]; /* Indexed like the groups of the current configuration. */
         bool making;                         /* Groups are being created, so reports are suppressed. */
-        struct loop_timer *made; /* Reports the ineligibility that was detected during `making`. */
-        instant notes_due;       /* When group_run_refresh_note() is due next. */
+        /* A timer that sends the ENGINE_UNFIT reports that were suppressed while `making` was true. */
+        struct loop_timer *made;
+        instant notes_due; /* When group_run_refresh_note() is due next. */
         struct prerequisites *check_users;
         bool maintenance; /* Maintenance of the whole cluster. */
         struct engine_maintenance wanted[GROUPS_MAX];
@@ -269,8 +270,10 @@ static struct group_run *take_named(struct group_run **old, size_t count, const 
         return NULL;
 }
 
-/* Creates the groups that are new in `config`, and lists all groups in `ret_list` in the new order. If this
- * fails, the engine is unchanged. After it has succeeded, the reload can fail only for individual groups. */
+/* Lists the groups of `config` in `ret_list`, in the order of `config`. Existing groups are taken out of
+ * `old`, and the others are created and marked in `ret_fresh`. Returns 0 or a negative errno. If this
+ * function fails, the engine is unchanged. Once it has succeeded, the rest of the reload can fail only for
+ * individual groups. */
 static int make_new_groups(struct engine *e, const struct config *config, struct group_run **old,
                            struct group_run **ret_list, bool *ret_fresh)
 {

@@ -35,30 +35,35 @@ enum engine_report_kind {
         ENGINE_REFUSED,      /* Another host answers for a virtual IP; the group was stopped again. */
         ENGINE_RELEASED,     /* All exclusive resources have stopped; the warm part is still stopping. */
         ENGINE_STOPPED,      /* No resource of the group is running. */
-        /* A resource cannot be stopped and might still be running. ENGINE_STOPPED must not follow until a
-         * later stop has succeeded. This is also reported if a stop fails during a restart in place, or
-         * during the cleanup after a failed start (instead of ENGINE_START_FAILED). `text` then gives both
-         * reasons. */
+        /* A resource cannot be stopped and might still be running. ENGINE_STOPPED is not reported until a
+         * later stop has succeeded. The failed stop can also be part of a restart in place, or of the cleanup
+         * after a failed start; in the latter case this report replaces ENGINE_START_FAILED. In both cases,
+         * `text` gives the original failure as well as the reason why the stop failed. */
         ENGINE_STOP_FAILED,
         /* A started resource has failed and cannot be restarted in place, because the `restart` limit is
-         * exhausted. The other resources keep running until the group is stopped. */
+         * exhausted or a restart cannot help. The other resources keep running until the group is stopped. */
         ENGINE_FAILED,
         /* The database on this node has stopped being the primary, or has failed to become it. This does not
          * count as a failure of the node. The other resources keep running until the group is stopped. */
         ENGINE_ENDED,
         /* For the event log only: a resource has failed or did not start at the first attempt. `text`
-         * describes the response. */
+         * describes the failure and what haven does about it. */
         ENGINE_BROKEN,
         ENGINE_RESTARTED, /* For the event log only: a restart in place has succeeded. */
         ENGINE_MIGRATED,  /* The step of engine_migrate() has succeeded. */
         /* The migration step has failed; on the source, the resource is still running. */
         ENGINE_NOT_MIGRATED,
-        ENGINE_MIGRATION_LOST, /* On the source: the resource might be gone, and is not restarted. */
-        ENGINE_UNFIT,          /* This node is ineligible for the group (carrier lost, interface missing). */
-        ENGINE_FIT,            /* This node is eligible again. */
-        ENGINE_LESSER,         /* This node is eligible, but an online node with newer data is preferable. */
-        ENGINE_EQUAL,          /* The condition of ENGINE_LESSER has ended. */
-        ENGINE_COPY,           /* The result of engine_copy() has changed. */
+        /* A live migration has failed on the source node, and the resource might no longer be running there.
+         * The engine does not restart the resource. */
+        ENGINE_MIGRATION_LOST,
+        ENGINE_UNFIT, /* This node is ineligible for the group (carrier lost, interface missing). */
+        ENGINE_FIT,   /* This node is eligible again. */
+        /* This node is eligible but less preferred, for example because another node has newer data, or
+         * because this node is cut off from the clients of a virtual IP. */
+        ENGINE_LESSER,
+        ENGINE_EQUAL, /* The condition of ENGINE_LESSER has ended. */
+        /* There is a new report about this node's copy of the replicated data; engine_copy() returns it. */
+        ENGINE_COPY,
         ENGINE_NOTE, /* An informational event, such as a verified address; the state is unchanged. */
 };
 
@@ -74,8 +79,9 @@ struct engine_report {
  * engine_reload(). */
 typedef void engine_report_fn(void *user, const struct engine_report *report);
 
-/* Access to notes, which are short named strings that are replicated to all nodes. The instances of a
- * promotable agent use notes to share attributes, and group_probe.c uses them to announce stray resources. */
+/* Callbacks for reading and writing notes. A note is a short named string that is replicated to all nodes.
+ * The instances of a promotable agent use notes to share attributes. group_probe.c uses notes to tell other
+ * nodes about stray resources, which were started outside haven on a node that does not own their group. */
 struct engine_notes {
         /* Sets a note, or deletes it if `text` is NULL. Returns 0 or a negative errno. */
         int (*put)(void *user, const char *name, const char *text);
@@ -107,13 +113,13 @@ struct engine_setup {
         const char *data_secret;
         int life_fd; /* The read end of a pipe that reports EOF when the supervisor has exited. */
         engine_report_fn *on_report;
-        /* Returns true if no heartbeats arrive from the node. NULL if this information is unavailable. */
+        /* Returns true if the cluster considers the node offline. NULL if this information is unavailable. */
         bool (*is_silent)(void *user, int node);
         /* Returns true if the node has missed more than one heartbeat, and might soon be offline. NULL if
          * this information is unavailable. */
         bool (*is_late)(void *user, int node);
-        /* Returns a node that might still hold the group under an epoch before `epoch`, or -1. NULL if this
-         * information is unavailable. */
+        /* Returns a node that owned the group in an epoch before `epoch` and might still be running it, or -1
+         * if there is none. This callback is NULL if the information is unavailable. */
         int (*earlier_holder)(void *user, const char *group, struct engine_epoch epoch);
         const struct engine_notes *notes; /* If NULL, there are no notes and no agent can be promoted. */
         uint64_t boot;                    /* Increases with each start of havend. */
@@ -156,22 +162,24 @@ void engine_forbid_start(struct engine *e, int group, bool forbidden);
  * all held addresses. Call this function before the first start or adoption; until then, addresses are added
  * with an unlimited lifetime. */
 void engine_lease(struct engine *e, instant lease_end);
-/* Records that the lease expired before the group had stopped, so that another node might own the group by
- * now. Call this function before passing on the next lease. Otherwise that lease would unblock the group's
- * addresses in the eBPF lease filter. */
+/* Records that the node's lease expired before the group had stopped, so another node might have taken over
+ * the group. The group's addresses are then kept blocked in the eBPF lease filter. Call this function before
+ * the next engine_lease(); otherwise the new lease would unblock those addresses. */
 void engine_lapse(struct engine *e, int group);
 /* Reports that a health check (src/monitor) of the running group has failed. The engine restarts the group in
  * place, or reports ENGINE_FAILED if no restart is allowed. */
 void engine_check_failed(struct engine *e, int group, const char *text);
-/* Begins the duplicate address probes early, because the group might soon be started here with `probe`. */
+/* Begins to check whether another host answers for the group's virtual IPs (the duplicate address probe).
+ * Call this function when the group might soon be started here with `probe`, so that the start does not have
+ * to wait for the check. */
 void engine_ask(struct engine *e, int group);
-/* Cancels engine_ask(), because the group stays on its current node. A reply for its addresses is then
- * expected, and must not affect a later probe. */
+/* Cancels engine_ask(), because the group stays on its current node. That node rightly answers for the
+ * addresses, and its replies must not be counted as a conflict by a later probe. */
 void engine_ask_no_more(struct engine *e, int group);
 /* Turns cluster-wide maintenance on or off. During maintenance, failures are only reported. When maintenance
  * ends, failed resources are recovered. */
 void engine_maintenance(struct engine *e, bool on);
-/* Maintenance that covers less than the whole cluster. */
+/* The maintenance settings of one group, in addition to any maintenance of the whole cluster. */
 struct engine_maintenance {
         bool group;        /* The group is in maintenance on all nodes. */
         bool node;         /* This node is in maintenance; other nodes keep managing the group. */
@@ -181,9 +189,9 @@ struct engine_maintenance {
 void engine_group_maintenance(struct engine *e, int group, struct engine_maintenance wanted);
 /* Returns true if any resource of the group is in maintenance on this node. */
 bool engine_in_maintenance(const struct engine *e, int group);
-/* Tells the engine whether the group might have to start here at any time, so that resources can prepare in
- * advance. `held` means that this node held the group under an earlier haven-core and has not released it.
- * The call is idempotent. */
+/* Tells the engine whether the group might have to start on this node at any time (`ready`), so that
+ * resources can prepare in advance. `held` means that this node holds the group and has not released it, even
+ * if it was an earlier haven-core that started the group. The call is idempotent. */
 void engine_ready(struct engine *e, int group, bool ready, bool held);
 /* Sets the desired state of this node's copy of the group's replicated data. Call it before each start and
  * whenever the state changes. `wish` is NULL if this node is to have no copy. With `rests`, no clients are to
@@ -195,17 +203,17 @@ void engine_copies(struct engine *e, int group, const struct cluster_copies *wis
 void engine_follow(struct engine *e, int group, int owner, struct engine_epoch epoch, bool planned);
 /* Returns the last reported state of the group's database (copy.h), or NULL if the group has none. */
 const struct copy_view *engine_copy(const struct engine *e, int group);
-/* Prepares for shutdown, after which nothing is started: undoes all preparations before returning. Returns
- * true if databases or promotable agents are still stopping. In that case, `on_ended` is called once when
- * they have stopped. */
+/* Prepares for the shutdown of havend: undoes what the resources have set up in advance of a start, and
+ * begins to shut down local database replicas. No group may be started afterward. Returns true if databases
+ * or promotable agents are still stopping. In that case, `on_ended` is called once when they have stopped. */
 bool engine_withdraw(struct engine *e, void (*on_ended)(void *user), void *user);
 /* Returns true if any resource is being stopped or migrated. Both operations end within the timeouts of the
  * resource. */
 bool engine_is_stopping(const struct engine *e);
 /* Announces the group's addresses again. */
 void engine_announce(struct engine *e, int group);
-/* Returns true if this node is ineligible for the group because of its data: a mirror, an ldirectord file or
- * a replica. */
+/* Returns true if this node is ineligible for the group because its local data is not usable. That data can
+ * be a mirrored directory, a director's ldirectord file, or a database replica. */
 bool engine_lacks_files(const struct engine *e, int group);
 /* Returns true if resources of the started group are being restarted, after a failure or for a reload. */
 bool engine_restarting(const struct engine *e, int group);
@@ -224,7 +232,7 @@ int engine_reload(struct engine *e, const struct config *config);
  * reload must not change the resources of a group during maintenance or a live migration, or while they could
  * not be started again. */
 bool engine_refuses_reload(const struct engine *e, const struct config *config, char *text, size_t size);
-/* Whether `config` has a group of the same name with other resources. */
+/* Returns whether `config` has a group with the same name as `old`, but with different resources. */
 bool engine_group_is_changed(const struct config_group *old, const struct config *config);
 /* Returns the first group of `old` that lists `node` (an index in `old`) and has different resources in
  * `config`, or NULL. */

@@ -14,9 +14,10 @@
 
 /* --- Parameters for haven-mount --- */
 
-/* Lists the nodes whose in-use mark on the file system is stale. If the cluster has assigned the group with
- * proof that no other node holds it (no `probe`), these are the offline nodes. The list also includes this
- * node, whose mark can only date from before a crash. */
+/* Formats the parameter `gone`, which lists the nodes whose in-use mark on the file system haven-mount may
+ * treat as stale. The list is empty if `probe` is set, because the cluster then has no proof that the
+ * previous owner has stopped. Otherwise the list contains the offline nodes. It also contains this node,
+ * whose own mark can only be left over from a crash. */
 static void name_gone(const struct program *p, char *text, size_t size)
 {
         const struct engine_setup *setup = &p->r.world->setup;
@@ -50,8 +51,9 @@ static void name_claim(const struct program *p, char *text, size_t size)
                 text_format(text, size, "claim=");
 }
 
-/* Names a node that might still have the file system mounted from an earlier epoch, and could write to it as
- * soon as the disk permits. */
+/* Formats the parameter `owing`, which names a previous owner of the group that might still have the file
+ * system mounted. That node could write to the file system as soon as the disk accepts its writes. The value
+ * is empty if there is no such node. */
 static void name_owing(const struct program *p, char *text, size_t size)
 {
         const struct engine_setup *setup = &p->r.world->setup;
@@ -60,7 +62,8 @@ static void name_owing(const struct program *p, char *text, size_t size)
         text_format(text, size, "owing=%s", node < 0 ? "" : setup->config->node[node].name);
 }
 
-/* Formats the key command with one argument per line. Returns NULL if memory runs out. */
+/* Formats the parameter `keycommand`, the command that supplies the key of an encrypted disk, with one
+ * argument per line. Returns NULL if memory runs out. */
 static char *key_command(const struct config_resource *c)
 {
         size_t size = sizeof("keycommand="), used;

@@ -14,10 +14,10 @@ void filesystem_tell(struct program *p, const struct action_result *result);
 /* Sets the status text of a mounted file system to the helper's "haven-state:" line, which says how the file
  * system is protected. */
 void filesystem_show(struct program *p, const struct action_result *result);
-/* Returns true if fsck is running, and sets the status text to its progress. The check is not subject to the
- * start timeout. */
+/* Returns true if haven-mount is running fsck, and then sets the status text to the progress of fsck. The
+ * caller uses this to exempt fsck from the start timeout. */
 bool filesystem_is_checked(struct program *p);
-/* Returns true if the disk has been written to since the last call, and updates the sector count in
- * `written`. Unmounting flushes cached data, and is not subject to the stop timeout while it makes
- * progress. */
+/* Returns true if the file system's disk has been written to since the last call. `written` holds the disk's
+ * count of written sectors between calls. The caller uses this to extend the stop timeout for as long as an
+ * unmount is still flushing cached data. */
 bool filesystem_is_written(struct program *p, uint64_t *written);

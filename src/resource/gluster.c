@@ -3,7 +3,8 @@
 
 #include "base/text.h"
 
-/* The minimum ping timeout. GlusterFS counts whole seconds, and a busy machine can be a second late. */
+/* The minimum for GlusterFS's ping timeout, in seconds. GlusterFS accepts only whole seconds, and one second
+ * is too short because a busy machine can be delayed by that much. */
 #define PING_LEAST 2
 
 static void name_nodes(const struct program *p, char *text, size_t size)
@@ -21,7 +22,8 @@ static void name_nodes(const struct program *p, char *text, size_t size)
         }
 }
 
-/* Formats the parameter `word` with the configured path `own`, or with the default PLACE/VOLUME. */
+/* Formats the parameter "WORD=PATH". PATH is the configured path `own`, or "PLACE/VOLUME" if `own` is
+ * empty. */
 static void name_path(const char *word, const char *own, const char *place, const char *volume, char *text,
                       size_t size)
 {

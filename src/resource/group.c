@@ -105,8 +105,9 @@ static bool is_lesser(const struct group_run *g)
 
 /* Each step function returns true if it has made progress, so that another step should follow immediately. */
 
-/* Defers work on an address to the next loop iteration if src/takeover is pausing. When many groups move at
- * once, their addresses would otherwise block the loop for longer than a lease. */
+/* Returns true if the start or stop of `r` must wait for a later loop iteration, and schedules that step.
+ * This happens if `r` is an address and src/takeover has used up its time slice for this iteration. Without
+ * the limit, moving many groups at once could block the event loop for longer than the node's lease. */
 static bool waits_for_others(struct group_run *g, const struct resource *r)
 {
         if (r->kind != &kind_address || !takeover_rests(g->world->setup.takeover))
@@ -137,17 +138,18 @@ bool group_stop_one(struct group_run *g, struct resource *r)
         return true;
 }
 
-/* Returns true for an address that stays up until the group's database has shut down. Clients then get an
- * immediate error instead of waiting for a reply. The address does not stay if the lease is about to
- * expire. */
+/* Returns true if `r` is an address that must be stopped after the other resources, because the group has a
+ * database. While the database shuts down, its clients then get an immediate error instead of waiting for a
+ * reply. If the node's lease is about to expire, the address is not held back. */
 static bool stays_longest(const struct group_run *g, const struct resource *r)
 {
         return r->kind == &kind_address && g->resource[0]->kind->copies &&
                !instant_reached(instant_add(instant_now(), LEASE_ENDS), g->world->lease_end);
 }
 
-/* Returns the next resource to stop among those from index `from` on, or NULL. With `exclusive`, warm
- * resources are skipped. For `unknown`, see group_must_stop(). */
+/* Returns the next resource to stop among those from index `from` on, or NULL if none is left. With
+ * `exclusive`, warm resources are skipped. With `unknown`, resources that have not been probed yet are
+ * included. */
 static struct resource *last_to_stop(const struct group_run *g, size_t from, bool unknown, bool exclusive)
 {
         struct resource *late = NULL;
@@ -170,12 +172,15 @@ static void become_up(struct group_run *g)
         group_set_state(g, GROUP_UP);
         g->whole = g->part == ENGINE_ALL;
         g->owed = ENGINE_RESTARTED;
-        g->probe = false; /* The addresses are now held here, so a restart needs no probe. */
+        /* This node holds the addresses now, so a later restart needs no duplicate address probe. */
+        g->probe = false;
         group_report(g, owed, owed == ENGINE_RESTARTED ? g->why : "");
 }
 
-/* Returns true if the resources after `r` must be stopped before `r` is started, as after any other failure.
- * The status of a script without health checks is not reliable enough for that. */
+/* Returns true if a probe has found `r` not running, and the resources after `r` must therefore be restarted
+ * with it, as after any other failure. Addresses, real servers and directors are simply started again. So is
+ * a script without health checks, because its status is not reliable enough to justify stopping other
+ * resources. */
 static bool is_missed(const struct resource *r)
 {
         enum resource_kind kind = r->config.kind;
@@ -221,8 +226,9 @@ static bool step_looking(struct group_run *g)
 
 static void give_up(struct group_run *g);
 
-/* Does the work of a pending reload before a starting group does anything else. Returns like
- * group_leaving_step(). */
+/* Does the next step of a pending reload, which takes precedence over starting resources. Returns false if
+ * there is nothing to do, so that the caller continues with its own step. Otherwise returns true, and sets
+ * `*ret_more` to whether another step should follow immediately. */
 static bool reload_step(struct group_run *g, bool *ret_more)
 {
         if (!group_waits_for_dependents(g)) {
@@ -237,8 +243,10 @@ static bool reload_step(struct group_run *g, bool *ret_more)
         return true;
 }
 
-/* Ends a recovery that a second failure has extended to a resource in maintenance, as soon as no action is in
- * progress. Returns like group_leaving_step(). */
+/* Abandons a recovery that would now have to restart a resource that is in maintenance. This can happen when
+ * a second failure extends the recovery to more resources. A start or stop in progress is allowed to finish
+ * first. Returns false if the recovery can continue. Otherwise returns true and sets `*ret_more` to false,
+ * and the caller must end its step. */
 static bool suspend_recovery(struct group_run *g, size_t from, bool *ret_more)
 {
         if (!g->recovering || g->reloading || group_in_maintenance(g) || !group_defers_recovery(g, from))
@@ -408,8 +416,8 @@ static bool step_once(struct group_run *g)
         return false;
 }
 
-/* Resource events and report callbacks can call this function recursively. A nested call only sets
- * `step_again`, and the outermost call does the work. */
+/* Runs steps until the group has to wait. Resource events and report callbacks can call this function
+ * recursively. A nested call only sets `step_again`, and the outermost call does the work. */
 void group_step(struct group_run *g)
 {
         g->step_again = true;
@@ -502,7 +510,9 @@ static void on_broken(struct group_run *g, struct resource *r, bool hopeless)
                         g->mend_from = i;
                 group_set_state(g, GROUP_MENDING);
                 break;
-        case GROUP_LOOKING: /* The resource is started with the other missing ones. */
+        /* No recovery is needed here: when the probes have finished, the resource is started together with
+         * any others that are not running. */
+        case GROUP_LOOKING:
         case GROUP_UNDOING:
         case GROUP_STOPPING:
         case GROUP_BROKEN:
@@ -554,7 +564,9 @@ static void on_stop_failed(struct group_run *g, const struct resource *r, const 
                     text, undoing ? " (reason for the stop: " : "", undoing ? g->why : "",
                     undoing ? ")" : "");
         if (g->state == GROUP_IDLE ||
-            g->state == GROUP_PROBING) { /* A stray resource; the group is not assigned here. */
+            /* The group is not assigned to this node, so the resource is a stray one that was started outside
+             * haven. */
+            g->state == GROUP_PROBING) {
                 group_on_stray_stuck(g);
                 group_report_note(g, r->config.kind, said);
                 return;
@@ -579,8 +591,9 @@ static bool starts_with_verb(const char *text)
         return false;
 }
 
-/* Returns the separator between the name of the resource and `text`. A colon precedes a message that stands
- * alone, as all notes of the listed types do. */
+/* Returns the separator between the name of the resource and `text` in a message. The separator is a space if
+ * `text` continues the sentence, and a colon if `text` is a message of its own. For the resource types listed
+ * below, an informational event is always a message of its own. */
 static const char *separator(const struct resource *r, enum resource_event event, const char *text)
 {
         enum resource_kind kind = r->config.kind;
@@ -646,7 +659,8 @@ void group_on_resource(void *user, struct resource *r, enum resource_event event
         case RESOURCE_EV_COPY:
                 group_report(g, ENGINE_COPY, "");
                 if (g->part != ENGINE_WARM ||
-                    /* Otherwise step, because the replica might have caught up. */
+                    /* A group that is starting its warm part might be waiting for the replica to catch up, so
+                     * only such a group needs another step. */
                     g->state != GROUP_STARTING)
                         return;
                 break;
@@ -654,8 +668,8 @@ void group_on_resource(void *user, struct resource *r, enum resource_event event
         group_step(g);
 }
 
-/* Restarting addresses cannot repair a service, so the restart begins with the first resource that is not an
- * address. */
+/* Restarts the group's resources after a failed health check. Restarting addresses cannot repair a service,
+ * so the restart begins with the first resource that is not an address. */
 void group_run_check_failed(struct group_run *g, const char *text)
 {
         size_t i = 0;

@@ -38,13 +38,15 @@ bool group_run_has_maintenance(const struct group_run *g);
 void group_run_mark_maintenance(struct group_run *g);
 /* Returns true if a reload must not change the resources of the group because of maintenance. */
 bool group_run_maintenance_forbids_change(const struct group_run *g);
-/* Clears `ran_here` of all resources. Once an operator is free to move resources, or the group has left this
- * node, having run here no longer proves that a resource is not running elsewhere. */
+/* Clears the flag `ran_here` of all resources. The flag lets a resource restart on this node without waiting
+ * for other nodes to confirm that they do not run it. That is no longer safe once maintenance has begun,
+ * because an operator can then start the resource elsewhere, or once the group has left this node. */
 void group_run_forget_probes(struct group_run *g);
 /* Probes the resources at the end of maintenance, and recovers those that have failed. */
 void group_run_resume(struct group_run *g);
-/* Updates the note that tells other nodes about instances of the group on this node (group_probe.c). Call it
- * periodically, and when maintenance begins. */
+/* Updates the replicated note that tells other nodes whether resources of the group might be running on this
+ * node although it is not the owner (see group_probe.c). Call this function periodically, and when
+ * maintenance begins. */
 void group_run_refresh_note(struct group_run *g);
 void group_run_announce(struct group_run *g);
 void group_run_ready(struct group_run *g, bool ready, bool held);
@@ -67,8 +69,10 @@ const char *group_run_restart(struct group_run *g, size_t index);
 
 /* Returns true if a reload from `a` to `b` would start or stop a resource. */
 bool group_resources_differ(const struct config_group *a, const struct config_group *b);
-/* Returns true if the group runs here while another node has an instance that would keep changed resources
- * from starting. Writes the reason to `text`. */
+/* Returns true if a reload must not change this group's resources, and writes the reason to `text`. That is
+ * the case if the group runs on this node, and another node reports a stray instance of one of its resources.
+ * The reload would stop the changed resources, and the stray instance would then prevent them from starting
+ * again. */
 bool group_run_refuses_change(const struct group_run *g, char *text, size_t size);
 
 bool group_run_is_stopping(const struct group_run *g);

@@ -54,8 +54,9 @@ void group_run_announce(struct group_run *g)
                         g->resource[i]->kind->announce(g->resource[i]);
 }
 
-/* This function runs at every heartbeat, and a group can have a thousand addresses. `never_ready` skips the
- * loop if no resource needs the call. */
+/* Calls the `ready` operation of each resource that has one. This function runs at every heartbeat, and a
+ * group can have a thousand addresses. If no resource has the operation, `never_ready` records that fact so
+ * that later calls skip the loop. */
 void group_run_ready(struct group_run *g, bool ready, bool held)
 {
         if (g->never_ready)
@@ -106,7 +107,8 @@ static bool closes(const struct group_run *g)
 void group_run_copies(struct group_run *g, const struct cluster_copies *wish, bool rests)
 {
         if (!wish && group_in_maintenance(g))
-                /* A reload has removed this node from the group; its replica stops after maintenance. */
+                /* A reload has removed this node from the group. Its replica must not be shut down until
+                 * maintenance has ended. */
                 return;
         for (size_t i = 0; i < g->count; i++)
                 if (g->resource[i]->kind->copies)
@@ -115,7 +117,9 @@ void group_run_copies(struct group_run *g, const struct cluster_copies *wish, bo
 
 bool group_run_is_stopping(const struct group_run *g)
 {
-        if (g->stop_has_failed) /* Otherwise the retries would prolong a shutdown forever. */
+        /* Do not count a stop that has already failed. It is retried indefinitely, and a shutdown that waited
+         * for it would never end. */
+        if (g->stop_has_failed)
                 return false;
         for (size_t i = 0; i < g->leaving_count; i++)
                 if (g->leaving[i].resource->state == RESOURCE_STOPPING)

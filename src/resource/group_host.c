@@ -6,8 +6,9 @@
 
 #include "config/judge_runs_in.h"
 
-/* Returns the host of `r`, or NULL. During a reload, the old resources take precedence, because `r` was not
- * started in a new resource of the same name. */
+/* Returns the resource in which `r` runs (its host), or NULL if there is none. During a reload, the resources
+ * that are being removed are searched first. If the reload replaces the host, `r` is running in the old host,
+ * not in the new resource of the same name. */
 static struct resource *host_of(const struct group_run *g, const struct resource *r)
 {
         for (size_t i = 0; i < g->leaving_count; i++)

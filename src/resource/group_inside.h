@@ -15,8 +15,10 @@
 #include "resource/group.h"
 
 enum group_state {
-        GROUP_IDLE,        /* No resource is known to be running. */
-        GROUP_PROBING,     /* The group is not here; finding and stopping manually started resources. */
+        GROUP_IDLE, /* No resource is known to be running. */
+        /* The group is not assigned to this node, which is looking for manually started resources and
+         * stopping them. */
+        GROUP_PROBING,
         GROUP_LOOKING,     /* Probing which resources are running, to adopt them. */
         GROUP_STARTING,    /* Starting the resources in order. */
         GROUP_UP,          /* All resources of `part` are running. */
@@ -45,21 +47,29 @@ struct group_run {
          * started. */
         size_t leaving_count;
         struct group_leaver leaving[2 * RESOURCES_MAX];
-        bool later;  /* Another reload is queued, and is carried out after the current one. */
-        bool intact; /* A reload has not stopped or started anything yet, and nothing has failed since. */
-        bool stuck;  /* A resource in `leaving` could not be stopped. */
+        bool later; /* Another reload is queued, and is carried out after the current one. */
+        /* True while the group still runs as it did before a pending reload: the reload has not stopped or
+         * started anything yet, and no resource has failed. */
+        bool intact;
+        bool stuck;           /* A resource in `leaving` could not be stopped. */
         bool stop_has_failed; /* A stop has failed since the group was last idle or starting. */
-        /* The reload waits for a stuck dependent group (one that starts after this one); the old resources
-         * keep running. */
+        /* The reload is on hold, because a dependent group (one that starts after this one) cannot be
+         * stopped. The resources of the old configuration keep running. */
         bool postponed;
         /* A reload is restarting resources, and the dependent groups on this node are kept stopped. */
         bool reloading;
         bool requested; /* `reloading` was set for `haven restart`, not for a reload. */
-        bool abandoned; /* A group on which this one depends did not come back from a reload; see `why`. */
-        bool routine; /* Nothing had failed when the current probe began, so a good result is not reported. */
-        bool noted;   /* Other nodes have been told that the group might be running here. */
+        /* The group must give up starting, because a reload cannot be completed. Either a group on which this
+         * one depends did not start again, or a dependent group cannot be stopped. `why` has the message. */
+        bool abandoned;
+        /* All resources were running when the current probe began. If the probe confirms this, no event is
+         * reported. */
+        bool routine;
+        bool noted; /* Other nodes have been told that the group might be running here. */
         bool wait_reported;
-        /* Since when each node's note has been from an earlier haven-core; 0 if it is current. */
+        /* For each node, the time at which its note (see group_probe.c) was first seen to be outdated,
+         * meaning that it was written before that node's haven-core restarted. Zero if the note is current or
+         * there is none. */
         instant outdated_since[NODES_MAX];
         /* Since when the group has waited for another node to stop its instance, or 0. */
         instant waiting_since;
@@ -69,19 +79,23 @@ struct group_run {
         enum engine_part part;
         bool probe;
         bool foreign; /* The start failed because another host has the address. */
-        /* The whole group has run since the last start command, so giving up means ENGINE_FAILED. */
+        /* True if all resources have been running at some time since the last start command. A failure that
+         * cannot be repaired is then reported as ENGINE_FAILED instead of ENGINE_START_FAILED. */
         bool whole;
         enum engine_report_kind owed; /* The report to send once the group is up. */
         bool released;                /* The current stop has reported ENGINE_RELEASED. */
         bool again;                   /* Start the group again once it has stopped. */
         bool ended; /* The last run ended with ENGINE_ENDED, so the next start keeps the restart count. */
         bool data;  /* The group has `exclusive = data`: no resource may run on two nodes. */
-        unsigned strays; /* Stray instances stopped in a row, the last one at `stray_at`. */
+        /* How many times in a row a stray resource had to be stopped. `stray_at` is the time of the last
+         * stop. */
+        unsigned strays;
         instant stray_at;
         size_t mend_from; /* A recovery stops the resource at this index and those after it. */
         char why[RESOURCE_TEXT + 128];
 
-        /* Its field `group` includes maintenance of the whole cluster. */
+        /* The maintenance settings in effect. `maintenance.group` is also true while the whole cluster is in
+         * maintenance. */
         struct engine_maintenance maintenance;
         bool ignores_failures; /* The group has `on-failure = ignore`. */
         bool recovering;       /* Resources are being restarted after a failure. */
@@ -92,7 +106,8 @@ struct group_run {
         struct loop_timer *pause;
         struct loop_timer *turn; /* Continues the steps in a later iteration of the event loop. */
 
-        struct prerequisites *prerequisites; /* The checks for the notify program and the check commands. */
+        /* Checks whether the group's notify program and health check commands can be run on this node. */
+        struct prerequisites *prerequisites;
 
         struct group_migration *migration;
         bool start_forbidden; /* See engine_forbid_start(). */
@@ -126,19 +141,22 @@ void group_on_turn(void *user);
 /* Schedules another step after a short delay, to poll conditions of other groups and other nodes. */
 void group_poll(struct group_run *g);
 
-/* Stops the next resource in `leaving` (group_reload.c). Returns true if the caller's step is thereby
- * complete; `*ret_more` is then the result of that step. */
+/* Works on the resources that a reload must stop (`leaving`); defined in group_reload.c. Returns false if the
+ * reload has nothing left to do, so that the caller can continue with its own step. Otherwise returns true,
+ * and the caller must return `*ret_more`, which says whether another step should follow immediately. */
 bool group_leaving_step(struct group_run *g, bool *ret_more);
-/* Returns true if a reload of this group has to wait until its dependent groups have stopped. If one of them
- * is stuck, the reload is postponed, or `abandoned` is set if this group does not work either. */
+/* Returns true if a reload of this group has to wait until its dependent groups have stopped. If a dependent
+ * group cannot be stopped, the function sets `postponed`. If this group is then no longer fully running
+ * (`intact` is false), the function also sets `abandoned`. */
 bool group_waits_for_dependents(struct group_run *g);
 /* Returns true if a reload is restarting a group on which this one depends. */
 bool group_waits_for_prerequisite(const struct group_run *g);
 /* Ends the reload, because the group is up again or will not come up. */
 void group_end_reloading(struct group_run *g);
 
-/* Determines the state of the resource in which `r` runs, before `r` is stopped (group_host.c). Returns like
- * group_leaving_step(). */
+/* Prepares the stop of `r` if `r` runs inside another resource, its host (group_host.c). Returns false if `r`
+ * can be stopped now. Returns true if the host has to be probed or stopped first; `*ret_more` then says
+ * whether another step should follow immediately. */
 bool group_host_step(struct group_run *g, struct resource *r, bool *ret_more);
 /* Returns true if the failed stop of `r` is not final, because its host has failed and is stopped next. */
 bool group_host_takes_over_stop(const struct group_run *g, const struct resource *r);
@@ -157,8 +175,8 @@ bool group_restart_meets_maintenance(const struct group_run *g);
 int group_migration_new(struct group_run *g);
 void group_migration_free(struct group_migration *m);
 bool group_is_migrating(const struct group_run *g);
-/* On the target of a migration, adopts the resource that has arrived, or restarts it. Returns false if there
- * is no migration. */
+/* Completes a live migration on its target node. If the resource has arrived, it is adopted; otherwise it is
+ * stopped and started afresh. Returns false if no migration is in progress. */
 bool group_migration_completes(struct group_run *g);
 /* Cancels a migration, because the group is about to stop. */
 void group_migration_cancel(struct group_run *g);

@@ -33,8 +33,10 @@ bool group_run_maintenance(struct group_run *g, struct engine_maintenance now)
         return true;
 }
 
-/* A recovery restarts all later resources too, so it waits if one of them is in maintenance. It also waits
- * while an earlier resource in maintenance is down, because the resources after that one cannot work. */
+/* Besides maintenance of the whole group, maintenance of a single resource can defer a recovery in two ways.
+ * First, the recovery restarts all resources from index `from` on, so it must wait if one of those is in
+ * maintenance. Second, it must wait while an earlier resource is in maintenance and not running, because the
+ * later resources cannot work without that one. */
 bool group_defers_recovery(const struct group_run *g, size_t from)
 {
         for (size_t i = 0; g->maintenance.resource && i < g->count; i++)
@@ -48,8 +50,9 @@ bool group_run_has_maintenance(const struct group_run *g)
         return group_defers_recovery(g, 0);
 }
 
-/* A reload starts and stops nothing in a group that is not running here, unless the group has a replica on
- * this node. */
+/* Maintenance forbids a change only if the group is active on this node, because otherwise the reload starts
+ * and stops nothing here. A group also counts as active if it has a database, mirror or promotable agent,
+ * because these keep a replica running on every node. */
 bool group_run_maintenance_forbids_change(const struct group_run *g)
 {
         bool active = g->state != GROUP_IDLE;

@@ -125,7 +125,8 @@ static int run_agent(struct group_migration *m, struct program *p)
         bool sends = is_source(m);
         struct config_resource config = p->r.config;
 
-        /* At this level, validate-all examines the node, and not only the parameters. */
+        /* At check level 10 (OCF_CHECK_LEVEL), the agent's validate-all action examines the node, and not
+         * only the parameters. */
         config.check_level = 10;
         text_format(source, sizeof(source), "OCF_RESKEY_CRM_meta_migrate_source=%s", sends ? self : m->peer);
         text_format(target, sizeof(target), "OCF_RESKEY_CRM_meta_migrate_target=%s", sends ? m->peer : self);
@@ -237,7 +238,9 @@ void group_run_migrate(struct group_run *g, struct engine_epoch epoch, enum engi
                 return;
         }
         g->epoch = epoch;
-        if (step == ENGINE_MIGRATE_PREPARE) { /* An idle group would stop the arriving resource as a stray. */
+        /* Treat the group as up on the target node, because an idle group would regard the arriving resource
+         * as started outside haven and stop it. */
+        if (step == ENGINE_MIGRATE_PREPARE) {
                 g->part = ENGINE_WARM;
                 group_set_state(g, GROUP_UP);
         }

@@ -2,17 +2,19 @@
  * them there.
  *
  * When maintenance ends, every node probes the groups that it does not run, and stops the resources that it
- * finds. The owner of a group must not start a resource before that. A node therefore publishes a note
- * (struct engine_notes) for as long as the group might be running on it:
+ * finds. The owner of a group must not start a resource until the other nodes have done so. Each node
+ * therefore publishes a note, a short string that is replicated to all nodes (struct engine_notes), for as
+ * long as the group might be running on it:
  *
  *     maintenance       maintenance is on, so a probe is due when it ends
  *     probe             the probe has not finished
  *     probe TYPE NAME   the probe has found this resource, which has not stopped yet
  *     stray TYPE NAME   this resource was started manually, and the data of the group is exclusive
  *
- * A node of an earlier release publishes no notes, so other nodes do not wait for it. It does not erase notes
- * either. Each note therefore begins with the incarnation of its writer, and expires unless the next
- * haven-core of that node publishes it again. */
+ * A node that runs an earlier release publishes no notes, so other nodes do not wait for it. Such a node does
+ * not delete notes either, so a note could be left behind forever after a downgrade. Each note therefore
+ * begins with the incarnation of its writer, a number that changes whenever haven-core starts. After such a
+ * restart, the note expires unless the new haven-core publishes it again. */
 #include "resource/group_inside.h"
 
 #include "base/text.h"
@@ -21,14 +23,21 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define STRAYS_MAX   3          /* After this many stops, assume that a program restarts the resource. */
-#define STRAYS_FAR   span_s(60) /* Strays that are this far apart in time are unrelated. */
-#define PROBE_AGAIN  span_s(10) /* The delay before another probe after a failed stop. */
-#define REPORT_AFTER span_s(5)  /* A shorter wait for another node is normal. */
-#define REDISCOVER   span_s(5)  /* A new haven-core detects a manual mount within this time. */
-#define NOTE_EXPIRY  span_s(10) /* The lifetime of a note of an earlier haven-core; longer than REDISCOVER. */
-#define NOTE_NAME    (2 * NAME_SIZE + 16)
-#define NOTE_VALUE   160
+/* After stopping a stray resource this many times in a row, haven assumes that some program keeps restarting
+ * the resource, and leaves it running. */
+#define STRAYS_MAX 3
+/* The count of stops for STRAYS_MAX is reset if no stray resource had to be stopped for this long. */
+#define STRAYS_FAR  span_s(60)
+#define PROBE_AGAIN span_s(10) /* The delay before another probe after a failed stop. */
+/* A wait for another node is reported only after this time, because shorter waits are normal. */
+#define REPORT_AFTER span_s(5)
+/* The time that a restarted haven-core needs at most to detect a manually mounted file system again. */
+#define REDISCOVER span_s(5)
+/* How long a note stays valid after the haven-core that wrote it has been replaced. This is longer than
+ * REDISCOVER, so that the new haven-core has time to publish the note again. */
+#define NOTE_EXPIRY span_s(10)
+#define NOTE_NAME   (2 * NAME_SIZE + 16)
+#define NOTE_VALUE  160
 
 /* ---- Probing ---- */
 
@@ -58,9 +67,10 @@ static bool belongs_to_running_group(const struct group_run *g, const struct res
         return false;
 }
 
-/* Returns true if `r` must be probed on a standby node. The types that are not listed are started only by
- * haven, or are supervised on every node all the time. A warm resource and a systemd unit may run on a
- * standby node unless the data of the group is exclusive. */
+/* Returns true if a node that does not own the group must probe whether `r` is running there. A warm resource
+ * or a systemd unit is allowed to run on such a node, unless the group has `exclusive = data`. The resource
+ * types that are not listed below need no probe: either only haven can start them, or haven monitors them on
+ * every node all the time. */
 static bool is_probed(const struct group_run *g, const struct resource *r)
 {
         enum resource_kind kind = r->config.kind;
@@ -137,7 +147,8 @@ void group_on_stray(struct group_run *g, struct resource *r)
                 return; /* The operation in progress deals with the resource. */
         if (span_between(g->stray_at, now).us > STRAYS_FAR.us)
                 g->strays = 0;
-        /* An operator might be inspecting or repairing the file system. */
+        /* A stray file system is never unmounted automatically, because an operator might be inspecting or
+         * repairing it. */
         bool mounted = r->config.kind == RESOURCE_FILESYSTEM;
         bool stops = g->data && !group_in_maintenance(g) && g->strays < STRAYS_MAX && !mounted;
         if (mounted)
@@ -180,7 +191,8 @@ static void probe_own(struct group_run *g)
                 if (g->part != ENGINE_ALL && !r->config.warm)
                         continue;
                 routine = routine && started;
-                /* Types without `check_now` are monitored continuously. */
+                /* A resource type without `check_now` is monitored continuously. If such a resource is in the
+                 * started state, it is therefore known to be running here without a new check. */
                 r->ran_here = started && !r->kind->check_now;
                 if (!started || unchecked) {
                         group_set_state(g, GROUP_LOOKING);
@@ -231,8 +243,8 @@ static const char *note_of(const struct group_run *g, int node, bool *ret_outdat
         return rest + strspn(rest, " ");
 }
 
-/* Returns the note that this node must publish, or NULL. A resource that the note names is the first one that
- * might be running. */
+/* Returns the note that this node must publish for the group, or NULL if none is needed. If several resources
+ * might be running here, the note names the first of them. */
 static const char *own_note(const struct group_run *g, char value[static NOTE_VALUE])
 {
         if ((g->state != GROUP_IDLE && g->state != GROUP_PROBING) || !own_config(g))
@@ -285,10 +297,13 @@ void group_run_refresh_note(struct group_run *g)
         }
         const char *note = note_of(g, s->self, &outdated);
         bool mount = note && outdated && strncmp(note, "stray filesystem ", 17) == 0;
-        bool probe = note && !g->noted && !mount; /* An earlier haven-core did not finish its probe. */
+        /* If this node has a note that this haven-core did not write, the previous haven-core did not finish
+         * its probe, so repeat the probe. */
+        bool probe = note && !g->noted && !mount;
 
-        /* A probe would unmount a manual mount, so keep that note until mounted.c has had time to confirm the
-         * mount. */
+        /* A note about a manually mounted file system is treated differently, because a probe would unmount
+         * the file system. Leave that note in place until mounted.c has had time to detect the mount again.
+         * Setting `noted` makes group_publish_note() replace or delete the old note. */
         if (note && (!mount || has_been_outdated(g, s->self, REDISCOVER)))
                 g->noted = true;
         if (probe && g->state == GROUP_IDLE)
@@ -325,9 +340,11 @@ static size_t first_affected(const struct group_run *g, const char *note)
         return 0;
 }
 
-/* Returns the resource that the note prevents from starting, or NULL. Only `r` is considered, unless `r` is
- * NULL. A resource that has just been running here is not blocked, because restarting it adds no instance. A
- * switchover that began before maintenance does not wait for maintenance to end. */
+/* Returns the resource that must not start on this node because of another node's `note`, or NULL if there is
+ * none. If `r` is not NULL, only `r` is considered. There are two exceptions. A resource that was just
+ * running on this node (`ran_here`) may start, because restarting it does not add a second instance. The note
+ * "maintenance" does not block a start that is already under way during maintenance, so that a switchover
+ * that began earlier can finish. */
 static struct resource *blocked_by(const struct group_run *g, const char *note, const struct resource *r)
 {
         if (g->maintenance.group && strcmp(note, "maintenance") == 0 && !g->whole &&

@@ -86,8 +86,11 @@ static bool is_address(const struct resource *r)
         return r->config.kind == RESOURCE_ADDRESS || r->config.kind == RESOURCE_REALSERVER;
 }
 
-/* Returns true if `later` has to be stopped while `earlier` stops or starts. An unchanged address stays up,
- * as during recovery. Databases, mirrors and directors do not bind to the addresses of their group. */
+/* Returns true if the resource `later` depends on `earlier`, so that `later` has to be stopped while
+ * `earlier` stops or starts. Normally a resource depends on all resources before it in the group. There are
+ * two exceptions. An address depends on nothing, and stays up as it does during a recovery. Databases,
+ * mirrors and directors do not depend on addresses, because they do not bind to the addresses of their
+ * group. */
 static bool depends_on(const struct resource *later, const struct resource *earlier)
 {
         enum resource_kind kind = later->config.kind;
@@ -98,9 +101,10 @@ static bool depends_on(const struct resource *later, const struct resource *earl
                (!resource_kind_is_copy(kind) && kind != RESOURCE_MIRROR && kind != RESOURCE_DIRECTOR);
 }
 
-/* Returns true if the unchanged resource `list[i]` has to be restarted. That is the case if a resource on
- * which it depends has been inserted before it, is no longer before it, or is itself restarted. `restarts`
- * must be valid below index `i`. */
+/* Returns true if `list[i]`, whose own settings are unchanged, has to be restarted because of changes to the
+ * resources before it. `list` is the new resource list. A restart is needed if a resource on which `list[i]`
+ * depends has been inserted before it, has been removed from before it, or is itself restarted. `restarts`
+ * must already hold the results for all indices below `i`. */
 static bool must_restart(const struct group_run *g, struct resource *const *list, size_t i,
                          const bool *restarts)
 {
@@ -162,7 +166,8 @@ bool group_leaving_step(struct group_run *g, bool *ret_more)
         g->stuck = false;
         if (!last.kept)
                 resource_drop(last.resource);
-        /* Defer the queued reload, because it can free a resource that is in the current call chain. */
+        /* If another reload is queued, run it from a timer instead of here. That reload can free a resource
+         * whose event handler is among the callers of this function. */
         if (g->later)
                 loop_timer_set_next(g->turn);
         *ret_more = true;
@@ -201,8 +206,9 @@ static bool is_leaving(const struct group_run *g, const struct resource *r)
         return false;
 }
 
-/* Queues all running resources except addresses for a restart. They are inserted before the resources that
- * are already queued, which come later in the group. */
+/* Adds all running resources except addresses to `leaving`, so that they are stopped and started again. They
+ * are inserted at the front of the queue. The queue is processed from its end, so the resources that were
+ * already queued, which come later in the group, still stop first. */
 static void queue_for_restart(struct group_run *g)
 {
         for (size_t i = g->count; i-- > 0;) {
@@ -287,7 +293,8 @@ bool group_waits_for_dependents(struct group_run *g)
                 waits = true;
                 stuck = d->stuck || d->postponed ? d : stuck;
         }
-        /* The other dependent groups have started again meanwhile, so stop them again. */
+        /* The dependent group that was stuck has stopped, so the postponed reload can resume. The other
+         * dependent groups were started again in the meantime, so they must be stopped once more. */
         if (!waits && g->postponed) {
                 g->postponed = false;
                 begin_reloading(g);
@@ -401,8 +408,8 @@ int group_run_reload(struct group_run *g, const struct config_group *config)
         return 0;
 }
 
-/* Compares the settings whose change restarts a database server or a DRBD device. Returns true if they are
- * equal, or if the resource has another type. */
+/* Returns false if a database or DRBD resource has changed in a setting that requires restarting the server
+ * or device. Returns true otherwise, and for all other resource types. */
 static bool is_same_copy(const struct config_resource *a, const struct config_resource *b)
 {
         return !resource_kind_is_copy(a->kind) ||
@@ -433,6 +440,8 @@ void group_reload_done(struct group_run *g)
                 log_error(
                         "group %s: cannot apply the new configuration (%s); restarting the haven-core process to apply it",
                         g->name, strerror(-error));
-                abort(); /* haven-core does the same after any other partly applied reload. */
+                /* A partly applied reload cannot be undone. As with other such failures, haven-core exits,
+                 * and the supervisor restarts it with the new configuration. */
+                abort();
         }
 }

@@ -72,8 +72,9 @@ static void write_file(const char *path, const char *text)
         close(fd);
 }
 
-/* Exits and takes all remaining processes along. If the guard is init, the kernel kills them. Otherwise the
- * guard kills the command's process group and the cgroup, which includes the guard itself. */
+/* Exits, and makes sure that all remaining processes of the resource are killed. If the guard is the init
+ * process of a PID namespace, the kernel kills them. Otherwise the guard kills the command's process group
+ * and the cgroup, which includes the guard itself. */
 static void __attribute__((noreturn)) leave(const struct guard *g, int status)
 {
         char path[4096];
@@ -140,8 +141,9 @@ static void __attribute__((noreturn)) run_command(const struct guard *g)
         write_file("/proc/self/oom_score_adj", "0");
         if (g->user)
                 become_user(g->user);
-        /* Without a PID namespace, the command would survive a killed guard. Set the signal after switching
-         * users, because that switch clears the setting. */
+        /* Without a PID namespace, the command would keep running if the guard were killed, so ask the kernel
+         * to send SIGKILL when the guard exits. This must be done after switching users, because that switch
+         * clears the parent-death signal. */
         if (!g->is_init && (prctl(PR_SET_PDEATHSIG, SIGKILL) == -1 || getppid() != guard))
                 _exit(CANNOT_RUN);
         if (g->log_name)

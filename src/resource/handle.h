@@ -12,14 +12,17 @@
 struct loop_timer;
 typedef void loop_timer_fn(void *user);
 
-/* Returns NULL if memory runs out. */
+/* Creates a timer that is not set yet. Returns NULL if memory runs out. */
 struct loop_timer *loop_timer_new(uv_loop_t *loop, loop_timer_fn *on_time, void *user);
 /* Makes the timer fire once after `in`, replacing any earlier setting. */
 void loop_timer_set(struct loop_timer *t, span in);
-/* Makes the timer fire in a later iteration of the event loop, at most a millisecond from now. This function
- * deliberately does not update the loop's cached time. libuv keeps running timers as long as one is due by
- * that time. If many timers rescheduled themselves and together took longer than a millisecond, the iteration
- * would never end. */
+/* Makes the timer fire in a later iteration of the event loop, at most a millisecond from now. Use this
+ * function to continue long work without blocking the loop.
+ *
+ * Unlike loop_timer_set(), this function does not update the loop's cached time. libuv keeps running timers,
+ * without polling for I/O, for as long as one of them is due according to that cached time. If the time were
+ * updated, timers that reschedule themselves and together take longer than a millisecond would keep the
+ * iteration from ever ending. */
 void loop_timer_set_next(struct loop_timer *t);
 void loop_timer_clear(struct loop_timer *t);
 void loop_timer_free(struct loop_timer *t);

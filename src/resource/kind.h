@@ -29,7 +29,9 @@ enum resource_state {
 enum resource_event {
         RESOURCE_EV_STARTED,
         RESOURCE_EV_START_FAILED,
-        RESOURCE_EV_START_FOREIGN, /* Not started, because another host has it; not a failure of this node. */
+        /* The virtual IP was not started because another host is using it. This is not a failure of this
+         * node. */
+        RESOURCE_EV_START_FOREIGN,
         RESOURCE_EV_START_REFUSED, /* Like RESOURCE_EV_START_FAILED, but a retry would not help. */
         RESOURCE_EV_STOPPED,
         RESOURCE_EV_STOP_FAILED,
@@ -44,9 +46,12 @@ enum resource_event {
         /* This node is ineligible for the group. This event and the following ones can occur at any time. */
         RESOURCE_EV_UNFIT,
         RESOURCE_EV_FIT,
-        RESOURCE_EV_LESSER, /* This node is eligible but less preferred, as when another has newer data. */
+        /* This node is eligible but less preferred, for example because another node has newer data. */
+        RESOURCE_EV_LESSER,
         RESOURCE_EV_EQUAL,
-        RESOURCE_EV_STRAY, /* The stopped resource is running, because it was started outside haven. */
+        /* The resource is running because it was started outside haven, although haven has not started it on
+         * this node. */
+        RESOURCE_EV_STRAY,
         RESOURCE_EV_STRAY_GONE,
         RESOURCE_EV_NOTE,
         RESOURCE_EV_COPY, /* haven-data has reported the state of its copy; the event has no text. */
@@ -79,7 +84,8 @@ typedef void resource_event_fn(void *user, struct resource *r, enum resource_eve
 struct kind {
         const char *name;
         size_t size; /* The size of the type's own struct. */
-        /* Returns 0 or a negative errno. done() is called even after an error. */
+        /* Initializes the type's own state. Returns 0 or a negative errno. done() is called even after an
+         * error. */
         int (*init)(struct resource *r);
         /* Frees the type's own state. A running resource keeps running. */
         void (*done)(struct resource *r);
@@ -100,17 +106,20 @@ struct kind {
          * Returns true if the type has handled the timeout. If it returns false or is NULL, the current
          * operation fails. */
         bool (*expired)(struct resource *r);
-        /* Applies changed settings that resource_is() ignores, because they need no restart. Returns 0, or a
-         * negative errno if the old settings stay in effect. May be NULL. */
+        /* Applies the settings of a reloaded configuration that can change without a restart, which are those
+         * that resource_is() does not compare. Returns 0, or a negative errno if the old settings stay in
+         * effect. May be NULL. */
         int (*renew)(struct resource *r, const struct config_resource *config);
         /* Returns true if renew() can apply `config` without a restart, although resource_is() finds it
          * different. May be NULL. */
         bool (*can_reload)(const struct resource *r, const struct config_resource *config);
-        /* Tells the resource whether it might have to start at any time. `held` means that this node held the
-         * group under an earlier haven-core, so look() or stop() will be called first. Called repeatedly. May
-         * be NULL. */
+        /* Tells the resource whether it might have to start at any time (`ready`), so that it can prepare.
+         * `held` means that this node holds the group. After a restart of haven-core, the resource might then
+         * still be running, and look() or stop() will be called before any start. Called repeatedly. May be
+         * NULL. */
         void (*ready)(struct resource *r, bool ready, bool held);
-        /* Undoes all preparations before returning. done() is called afterward. May be NULL. */
+        /* Undoes whatever the resource has set up on this node in advance of a start, because the resource is
+         * being removed or havend is shutting down. done() is called afterward. May be NULL. */
         void (*withdraw)(struct resource *r);
         /* For replicated data: sets the desired state of this node's copy, even while the group is on another
          * node. `wish` is NULL if this node is to have no copy. `rests` means that no clients are to be
@@ -123,9 +132,10 @@ struct kind {
         /* Returns true if this node, the target of a switchover, still has to catch up, so that the old owner
          * must keep serving. Called again after each event of the resource. May be NULL. */
         bool (*catches_up)(struct resource *r, struct engine_epoch epoch);
-        void (*lease)(struct resource *r);    /* Called when world->lease_end changes; may be NULL. */
-        void (*lapse)(struct resource *r);    /* See engine_lapse(); may be NULL. */
-        void (*announce)(struct resource *r); /* See engine_announce(); may be NULL. */
+        void (*lease)(struct resource *r); /* Called when world->lease_end changes; may be NULL. */
+        /* Called when the lease has expired before the group stopped (engine_lapse()). May be NULL. */
+        void (*lapse)(struct resource *r);
+        void (*announce)(struct resource *r); /* Announces a virtual IP on the network again. May be NULL. */
         /* Returns the state name for the status output, or NULL to use resource_state_name(). May be NULL. */
         const char *(*shown)(const struct resource *r);
         /* Raises the problems that the resource has on this node now, and starts its readiness checks when they are due
@@ -147,14 +157,18 @@ struct resource {
         bool stray;             /* RESOURCE_EV_STRAY was reported, and still applies. */
         bool stray_is_harmless; /* The stray instance cannot write, because it is a read-only mount. */
         bool on_standby;        /* The current probe is on a node that does not run the group. */
-        /* During this stop, the resource in which it runs (runs-in) is confirmed stopped. */
+        /* True during a stop if the resource in which this one runs (setting `runs-in`) is confirmed
+         * stopped. */
         bool host_is_stopped;
         bool unclear; /* The state is RESOURCE_UNKNOWN because a probe failed. */
         /* The resource, its group, this node or the cluster is in maintenance, so failures are only
          * reported. */
         bool maintenance;
-        bool ran_here; /* Seen running since the last maintenance, and the group has not left this node. */
-        bool seen;     /* See resource_was_seen(). */
+        /* True if the resource has been seen running on this node, and since then the group has neither left
+         * the node nor been in maintenance. The resource can then be restarted without waiting for other
+         * nodes. */
+        bool ran_here;
+        bool seen; /* The cached value of resource_was_seen(). */
         struct loop_timer *timer;
         resource_event_fn *on_event;
         void *user;
@@ -192,8 +206,8 @@ int resource_new(struct resource_world *world, const char *group, const struct c
                  resource_event_fn *on_event, void *user, struct resource **ret_resource);
 /* Frees the resource object. A running resource keeps running. */
 void resource_free(struct resource *r);
-/* Frees the resource like resource_free(), and also undoes its preparations, because it is no longer
- * needed. */
+/* Frees a resource that is no longer needed. Unlike resource_free(), this first calls the `withdraw`
+ * operation, which undoes what the resource has set up in advance of a start. */
 void resource_drop(struct resource *r);
 /* Returns true if a running resource can change from one definition to the other without being replaced. */
 bool resource_config_is(const struct config_resource *a, const struct config_resource *b);
@@ -204,14 +218,16 @@ void resource_start(struct resource *r, struct engine_epoch epoch, bool probe);
 void resource_stop(struct resource *r);
 void resource_look(struct resource *r, bool on_standby);
 
-/* For the resource types: updates the state of the resource according to `event`, and reports the event to
- * the group. */
+/* Reports an event, with a printf-style message, to the resource's group, and updates the state of the
+ * resource accordingly. The resource types call this function to deliver the results of their operations. */
 void resource_say(struct resource *r, enum resource_event event, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
+/* Sets the timeout of the current operation, after which the `expired` operation is called. A zero span
+ * cancels the timeout. */
 void resource_timer(struct resource *r, span in);
-/* Returns true if the resource was started or found running, and has not been confirmed stopped since. An
- * error of such a resource never proves that it is absent. The flag is kept in the run directory, so it
- * survives a restart of haven-core. */
+/* Returns true if the resource was started or found running, and has not been confirmed stopped since. For
+ * such a resource, an error such as "not installed" must not be taken as proof that it is not running. The
+ * flag is kept in the run directory, so it survives a restart of haven-core. */
 bool resource_was_seen(const struct resource *r);
 void resource_set_seen(struct resource *r, bool seen);
 /* For replicated data: returns true if this node's copy is, or is about to become, the primary. */

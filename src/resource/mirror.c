@@ -61,8 +61,9 @@ static struct mirror_want wanted(const struct mirrored *m)
         const struct engine_setup *setup = &m->r.world->setup;
         bool leads = resource_is_to_lead(&m->r) && m->admitted;
         struct engine_epoch epoch = leads ? m->r.epoch : m->owner_epoch;
-        /* The replicas get a third of the stop timeout to catch up. The rest is for the final scan, and a
-         * margin for a slow machine. */
+        /* When the primary stops, the replicas get a third of the stop timeout to catch up (`settle_ms`). The
+         * rest of the timeout is for the primary's final scan of the directory, and is a margin for a slow
+         * machine. */
         struct mirror_want w = {.goal = MIRROR_FOLLOW,
                                 .settle_ms = (uint32_t)(m->r.config.stop_timeout.us / 3000),
                                 .loss_ms = m->r.config.loss.us / 1000,
@@ -82,8 +83,9 @@ static struct mirror_want wanted(const struct mirrored *m)
                                       : NULL;
         if (ip)
                 ip_format(ip, w.owner);
-        /* A switchover target that has lost its assignment by lagging is still the node that the group is
-         * waiting for. */
+        /* In a switchover, name the next primary (`heir`), which must receive the last changes. Use `named`
+         * instead of `owner`: if the target has lost its assignment because it was lagging, the group has no
+         * owner but is still waiting for that node. */
         bool any = m->named < 0 || m->named == setup->self;
         if (m->stop.planned && m->owner != setup->self)
                 text_copy(w.heir, sizeof(w.heir), any ? MIRROR_ANY_HEIR : setup->config->node[m->named].name);
@@ -115,7 +117,8 @@ static void pass_on(struct mirrored *m)
         send_text(m, text, mirror_want_write(&w, text, sizeof(text)));
 }
 
-/* Resends the current command with a new number, because haven-mirror answers every command immediately. */
+/* Asks haven-mirror for a report by resending the current command with a new sequence number. There is no
+ * separate request for this, because haven-mirror answers every command immediately with a report. */
 void mirror_ask_position(struct mirrored *m)
 {
         static char text[MIRROR_TALK_MAX];
@@ -175,8 +178,9 @@ static void describe(struct mirrored *m)
                                 n ? "; " : "", *name);
 }
 
-/* Checks at the start whether this node's files are recent enough, because the leader might have assigned the
- * group based on outdated information. */
+/* Decides during the start whether this node's files are recent enough to become the primary, and sets
+ * `admitted` if they are. This is checked again here because the leader might have assigned the group based
+ * on outdated information. */
 static void admit(struct mirrored *m)
 {
         char why[RESOURCE_TEXT / 2];
@@ -411,13 +415,16 @@ static int init(struct resource *r)
         struct mirrored *m = of(r);
 
         mirror_options_from_config(&r->config.mirror, &m->options);
-        /* The lists in this struct belong to the configuration. */
+        /* Clear the copied options, because their pointers refer to memory of the configuration, which a
+         * reload frees. */
         r->config.mirror = (struct config_mirror){0};
         m->talk = CHILD_TALK_NONE;
         m->owner = m->named = m->successor = -1;
         m->level = m->received = m->attempted = INSTANT_LONG_AGO;
-        r->unfit = true;  /* The node is ineligible until haven-mirror has scanned the files. */
-        r->lesser = true; /* An earlier resource of this name might have reported this. */
+        r->unfit = true; /* The node is ineligible until haven-mirror has scanned the files. */
+        /* A resource that this one replaces might have reported RESOURCE_EV_LESSER. Assume that it did, so
+         * that RESOURCE_EV_EQUAL is reported if the condition does not apply. */
+        r->lesser = true;
         m->again = loop_timer_new(r->world->setup.loop, launch, m);
         return m->again ? 0 : -ENOMEM;
 }
@@ -459,7 +466,9 @@ static bool expired(struct resource *r)
         return true;
 }
 
-/* Adopting requires starting a new haven-mirror, because the previous one has exited with its haven-core. */
+/* Adopts the mirror after a restart of haven-core. This is the same as a start, except that the files are not
+ * checked again. A new haven-mirror is needed, because the previous one exited together with the previous
+ * haven-core. */
 static void look(struct resource *r)
 {
         r->unfit = false;

@@ -1,5 +1,8 @@
-/* Decides whether this node may become the primary of a mirror (M19 to M22 in docs/mirror-rules.md). The
- * nodes compare their replication positions through notes (struct engine_notes). */
+/* Decides whether this node may become the primary of a mirror (M19 to M22 in docs/mirror-rules.md).
+ *
+ * The nodes compare their replication positions through notes, which are short strings that are replicated to
+ * all nodes (struct engine_notes). A position consists of a timeline (`line`), which a new primary begins,
+ * and a `version` within that timeline. */
 #include "resource/mirror_inside.h"
 
 #include "base/duration.h"
@@ -9,8 +12,10 @@
 #include <string.h>
 
 #define TALKS_EVERY span_s(2) /* An up-to-date replica confirms its state at least this often. */
-#define REPORTS_IN  span_s(5) /* The time for a node to report its position; earlier releases never do. */
-#define OR_ACCEPT   "or run 'haven files --accept-loss %s' to continue with this node's files"
+/* How long a former primary waits for the other nodes to report their positions. The wait is limited because
+ * nodes that run an earlier release never report one. */
+#define REPORTS_IN span_s(5)
+#define OR_ACCEPT  "or run 'haven files --accept-loss %s' to continue with this node's files"
 
 static const char *node_name(const struct mirrored *m, int node)
 {
@@ -31,8 +36,9 @@ bool mirror_has_primary(const struct mirrored *m)
 
 /* --- Reports between the nodes --- */
 
-/* Builds the name of the note "mirror GROUP PATH NODE". The note tells the other nodes what data that node
- * has, which matters to nodes that have no copy yet. */
+/* Builds the name of the note in which `node` describes its data: "mirror GROUP PATH NODE". The note's value
+ * begins with "empty" (no files), "found" (files that were never replicated) or "copy" (a replicated
+ * copy). */
 static void note_name(const struct mirrored *m, int node, char name[static MIRROR_NOTE])
 {
         text_format(name, 192, "mirror %s %s %s", m->r.group, m->r.config.name, node_name(m, node));
@@ -51,9 +57,10 @@ static const char *own_note(const struct mirrored *m)
         return NULL;
 }
 
-/* The first primary's files become the initial content of the mirror. This is allowed only once all other
- * nodes have reported that they have no replicated copy, because an offline node might have one. A node that
- * has files takes precedence over a node with an empty directory. */
+/* Decides whether this node may become the mirror's very first primary, whose files become the initial
+ * content. All other nodes must first have reported that they have no replicated copy, because a node that
+ * has not reported might have one. If this node's directory is empty and another node has files, that node
+ * must go first. */
 bool mirror_may_begin(const struct mirrored *m, char *why, size_t size)
 {
         const struct engine_setup *setup = &m->r.world->setup;
@@ -79,9 +86,10 @@ bool mirror_may_begin(const struct mirrored *m, char *why, size_t size)
         return true;
 }
 
-/* Publishes this node's note. A replica appends its position, "LINE VERSION OPENED UNPUBLISHED", only while
- * it has no primary or the primary is missing heartbeats. At other times the position changes too often,
- * because every node writes each note to disk. */
+/* Publishes the note that describes this node's data. A replica appends its replication position, "LINE
+ * VERSION OPENED UNPUBLISHED" (see struct mirror_said), but only while it is not connected to a primary or
+ * the primary is missing heartbeats. In normal operation the position changes constantly, and publishing it
+ * would be too expensive because every node writes each change of a note to disk. */
 static void tell_others(const struct mirrored *m)
 {
         const struct engine_setup *setup = &m->r.world->setup;
@@ -114,7 +122,8 @@ struct reports {
         size_t count;
         struct report of[MIRROR_NODES];
         int offline,
-                /* An offline node, and an online node that has not reported; -1 if there is none. */
+                /* `offline` is the index of one offline node, and `unreported` that of one online node that
+                 * has not reported its position. Each is -1 if there is no such node. */
                 unreported;
 };
 
@@ -182,7 +191,8 @@ static void compare(struct mirrored *m)
                     m->owner != setup->self && setup->is_late(setup->user, m->owner);
 
         if (late && !m->compares)
-                mirror_ask_position(m); /* The last report can be a second old. */
+                /* Get a fresh position from haven-mirror, because its last report can be a second old. */
+                mirror_ask_position(m);
         m->compares = late;
         tell_others(m);
         for (size_t i = 0; late && i < group->node_count && further < 0; i++)
@@ -190,8 +200,8 @@ static void compare(struct mirrored *m)
                         further = group->node[i];
         if (m->r.lesser == (further >= 0))
                 return;
-        /* After another node has taken over, stay less preferred for a failback until this replica has caught
-         * up. */
+        /* Once this replica has been found to be behind, keep it less preferred until it has been up to date
+         * again. Otherwise the group could fail back to this node right after another node has taken over. */
         if (further < 0 && m->lesser_since.us && !resource_is_to_lead(&m->r) &&
             !instant_before(m->lesser_since, m->level))
                 return;
@@ -222,8 +232,10 @@ static bool has_reported(const struct reports *all, int node)
         return false;
 }
 
-/* Applies M22 to a node that was the last primary as far as it knows. Its disk might nevertheless have older
- * files than a replica. */
+/* Returns true if this node, which was the last primary as far as it knows, may become the primary again.
+ * Otherwise writes the reason to `why`. Having been the primary is not sufficient (M22): a crash can have
+ * lost changes from this node's disk that a replica has already received, or another node can have been the
+ * primary since. */
 static bool former_primary_is_current(struct mirrored *m, const struct reports *all, char *why, size_t size)
 {
         const struct mirror_said *s = &m->said;
@@ -260,8 +272,9 @@ static bool former_primary_is_current(struct mirrored *m, const struct reports *
         return false;
 }
 
-/* Returns true if the last primary is back with older files than this node, and no other node has newer ones
- * (M22). */
+/* Returns true if this replica has the newest files although it was not the last primary. That is the case if
+ * the last primary is online again but has an older position than this node, for example after losing changes
+ * in a crash, and no other online node has a newer position (M22). */
 static bool is_ahead_of_last_primary(const struct mirrored *m, const struct reports *all)
 {
         const struct report *last = NULL;
@@ -317,7 +330,8 @@ bool mirror_is_current(struct mirrored *m, char *why, size_t size)
                 return former_primary_is_current(m, &all, why, size);
         /* The lag is unknown if this node has never been in contact with the latest primary. */
         bool known = m->level.us != INSTANT_LONG_AGO.us && (m->successor < 0 || m->successor_heard);
-        /* While the owner is online, the time since the last report does not count as lag. */
+        /* Even an up-to-date replica confirms its state only every TALKS_EVERY. While the owner is online, do
+         * not count that much time as lag. */
         span young = m->owner == self || mirror_has_primary(m) ? TALKS_EVERY : SPAN_ZERO;
         if ((known && span_sub(loss_of(m), young).us <= m->r.config.loss.us) ||
             is_ahead_of_last_primary(m, &all))
@@ -326,8 +340,10 @@ bool mirror_is_current(struct mirrored *m, char *why, size_t size)
         return false;
 }
 
-/* Returns true if this node lacks only changes that the primary publishes when it stops (M21). If an earlier
- * switchover did not deliver those changes, the group is not interrupted for them again. */
+/* Returns true if this replica may be the target of a switchover although it lags too much for a failover.
+ * That is the case if it lacks only changes that the primary has not offered to the replicas yet, because the
+ * primary sends those when it stops (M21). Returns false if an earlier switchover failed to deliver those
+ * changes, so that the service is not interrupted again in vain. */
 static bool suffices_for_switchover(const struct mirrored *m)
 {
         int ahead = mirror_stopped_ahead(m, m->said.line, m->said.version);
@@ -360,7 +376,8 @@ static bool is_fit(struct mirrored *m, char *why, size_t size)
         if ((resource_is_to_lead(&m->r) && m->admitted) || (m->r.state == RESOURCE_STOPPING && m->stop.led))
                 return true;
         if (!m->heard && m->owner == m->r.world->setup.self)
-                /* The mirror is about to be adopted, or the start is waiting for haven-mirror. */
+                /* This node is the owner, but haven-mirror has not reported yet. Stay eligible, because the
+                 * mirror is about to be adopted or its start is waiting for that report. */
                 return true;
         if (!m->heard) {
                 text_copy(why, size,

@@ -16,7 +16,8 @@
 struct mirror_catch_up {
         struct engine_epoch epoch; /* The epoch of the switchover. */
         instant since;             /* When the wait began; INSTANT_LONG_AGO if this node is not waiting. */
-        /* When the last wait timed out; INSTANT_LONG_AGO if it did not, or this node has caught up since. */
+        /* The time at which the last wait for catching up timed out. INSTANT_LONG_AGO if no wait has timed
+         * out, or if this node has caught up since. */
         instant gave_up;
 };
 
@@ -24,9 +25,13 @@ struct mirror_catch_up {
 struct mirror_stop {
         bool led;     /* This node was the primary when the stop began. */
         bool planned; /* The stop is part of a switchover. */
-        bool barred;  /* The other nodes have been told not to take over yet. */
-        bool ended;   /* haven-mirror is no longer the primary. */
-        bool waits;   /* The stop ends when the other nodes have received the last position. */
+        /* The stop is slow, so a note has been published that forbids the other nodes to take over for
+         * now. */
+        bool barred;
+        bool ended; /* haven-mirror is no longer the primary. */
+        /* The stop is not reported as complete until all online nodes have received the note with this node's
+         * last position. */
+        bool waits;
         instant since;
 };
 
@@ -38,7 +43,9 @@ struct mirrored {
         span pause;
         bool wanted; /* This node is to have a copy of the directory. */
         int owner;   /* The index of the group's owner in config.node, or -1 for none. */
-        int named;   /* The last value of `owner` other than -1, or -1. */
+        /* The most recent owner, which is remembered while `owner` is -1. It is -1 if there has never been an
+         * owner. */
+        int named;
         struct engine_epoch owner_epoch;
         bool planned;                    /* A move away from the current primary would be a switchover. */
         struct mirror_options options;   /* The options in the current configuration. */
@@ -46,14 +53,19 @@ struct mirrored {
         struct mirror_want want;         /* The last command that was sent to haven-mirror. */
         struct mirror_said said;
         bool heard;
-        bool admitted; /* The start has passed its checks, or the resource was adopted. */
-        bool has_led;  /* This node has been the primary since haven-core started. */
-        /* The last other node that was assigned the group since this node was the primary, or -1. */
+        /* This node may act as the primary: admit() has found its files recent enough, or the resource was
+         * adopted. */
+        bool admitted;
+        bool has_led; /* This node has been the primary since haven-core started. */
+        /* The other node to which the group was most recently assigned. -1 if there is none, or if this node
+         * has been the primary since. */
         int successor;
         bool successor_heard; /* This node has been in contact with `successor` since that assignment. */
         instant level;        /* When this copy was last up to date; INSTANT_LONG_AGO if unknown. */
-        instant received;     /* Like `level`, but ignoring changes that the primary had not published. */
-        instant attempted;    /* When this node last accepted a switchover; INSTANT_LONG_AGO if never. */
+        /* When this copy last had all changes that the primary had offered to the replicas. Unlike `level`,
+         * this ignores changes that the primary had not read yet. */
+        instant received;
+        instant attempted; /* When this node last accepted a switchover; INSTANT_LONG_AGO if never. */
         struct engine_epoch attempted_epoch; /* The epoch of the primary at the time `attempted`. */
         bool switchover_only; /* This node is eligible for a switchover, but not for a failover. */
         instant owner_was;    /* When the owner was last online. */

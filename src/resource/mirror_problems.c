@@ -18,7 +18,8 @@ static const struct problem_type state_unknown = {
                 "look for a hung disk or a stopped haven-mirror process on that node, and read havend's log",
 };
 
-/* This problem does not disqualify the node: mirror_judge() decides about eligibility, and may still allow a switchover. */
+/* This problem does not set `disqualifies`, because mirror_judge() decides whether the node is eligible, and
+ * might still allow a switchover to it. */
 static const struct problem_type replica_ineligible = {
         .code = "mirror-replica-ineligible",
         .severity = SEVERITY_REDUNDANCY_LOST,
@@ -113,8 +114,10 @@ static void check_receivers(const struct mirrored *m, const struct problem_sink 
                         names);
 }
 
-/* Raises the problems of a replica. A replica whose lag is within `loss` is eligible. Its lag is then a
- * problem only if something other than the amount of data causes it. */
+/* Raises the problems of a replica. A replica that is ineligible for a failover is always reported. A replica
+ * whose lag is still within the setting `loss` is reported only if replication has stalled, because a file
+ * cannot be fetched or the connection is down. Lag that is merely due to the amount of data is not a
+ * problem. */
 static void check_replica(const struct mirrored *m, const struct problem_sink *to)
 {
         const struct mirror_said *s = &m->said;

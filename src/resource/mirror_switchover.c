@@ -10,8 +10,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#define SLOW_STOP span_s(1) /* A slower stop might be killed before it has published its last position. */
-/* The time to catch up. At shutdown, havend waits only 90 s for a stop to begin. */
+/* If a switchover's stop takes longer than this, the primary forbids the other nodes to take over until
+ * further notice. A slow stop might be killed before it has published its last position. */
+#define SLOW_STOP span_s(1)
+/* The longest time that a switchover waits for the target to catch up. It must be less than the 90 s for
+ * which a havend that is shutting down waits for its groups to begin stopping. */
 #define LONGEST_WAIT span_s(60)
 #define NO_STOP      "none"
 
@@ -31,8 +34,9 @@ void mirror_catch_up_step(struct mirrored *m)
 {
         struct mirror_catch_up *c = &m->catch_up;
         instant since = instant_max(c->since, c->gave_up), now = instant_now();
-        /* Wait only for published changes. A file that the service keeps rewriting can be read only after the
-         * service has stopped. */
+        /* The target has caught up once it has all changes that the primary has offered so far (`received`).
+         * It cannot wait to be fully up to date, because the primary can read a file that the service keeps
+         * rewriting only after the service has stopped. */
         bool caught_up = instant_before(since, m->received);
 
         if (since.us == INSTANT_LONG_AGO.us)
@@ -133,15 +137,18 @@ void mirror_stop_begin(struct mirrored *m)
         m->admitted = false;
 }
 
-/* Publishes the final position after haven-mirror has stopped being the primary. Returns false if the
- * position is required but cannot be published yet. */
+/* Publishes the position of this node's last change after it has stopped being the primary, so that no node
+ * with an older position takes over. Returns false if the position must be published but that has failed; the
+ * caller then tries again later. */
 static bool publish_result(struct mirrored *m)
 {
         const struct mirror_handover *h = &m->said.handover;
         bool known = m->heard && h->line != 0, gone = m->heard && m->said.role == MIRROR_FAILED;
         bool safe = known && h->heir;
 
-        /* No other node needs to wait if all have caught up, or if this node has lost its directory. */
+        /* No position needs to be published if all replicas have caught up. If this node has lost its
+         * directory, none must be published, because the other nodes could never fetch the missing
+         * changes. */
         if (gone || (known && h->all))
                 mirror_stop_forget(m);
         else if (m->stop.planned &&

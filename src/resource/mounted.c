@@ -14,7 +14,9 @@
 #include <unistd.h>
 
 #define MOUNTS "/proc/self/mountinfo"
-#define PAUSE  span_s(1) /* Batches changes, because a machine with containers mounts often. */
+/* The delay between a change of the mount table and reading the table. It batches changes, which are frequent
+ * on a machine with containers. */
+#define PAUSE span_s(1)
 
 struct mounted {
         struct resource *r;
@@ -52,9 +54,10 @@ static bool is_configured(const struct config *c, const char *point)
         return false;
 }
 
-/* Makes this node ineligible if mounting the file system would hide another mount. haven-mount refuses to do
- * that, and the cluster must know before the active node stops the group. haven's own file systems do not
- * count, because with a valid configuration they are unmounted by then. */
+/* Makes this node ineligible if mounting the file system would hide another mount below its mount point.
+ * haven-mount refuses such a mount, and the cluster must know that before the active node stops the group for
+ * a switchover. File systems that haven itself manages are ignored, because in a valid configuration they are
+ * unmounted before this one is mounted. */
 static void check_mount_point(struct resource *r)
 {
         struct mount_table t;

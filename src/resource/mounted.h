@@ -9,5 +9,5 @@ struct mounted;
  * RESOURCE_EV_STRAY_GONE when its device is mounted and unmounted. Also reports RESOURCE_EV_UNFIT while a
  * mount below its mount point would make the start fail. Returns NULL if monitoring is not possible. */
 struct mounted *mounted_new(struct resource *r);
-/* Accepts NULL. */
+/* Stops monitoring and frees `m`, which may be NULL. */
 void mounted_free(struct mounted *m);

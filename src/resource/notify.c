@@ -179,9 +179,10 @@ static void __attribute__((format(printf, 2, 3))) add(struct list *l, const char
         va_end(args);
 }
 
-/* Adds two variables for the instances whose role in `before` is one of `roles`. One lists the nodes, as in
- * "alpha beta", and the other repeats the resource name for each node. An empty list is a single space,
- * because agents compare with that. */
+/* Adds the variables OCF_RESKEY_CRM_meta_notify_WHAT_uname and OCF_RESKEY_CRM_meta_notify_WHAT_resource. They
+ * describe the instances whose role letter in `before` is one of the letters in `roles`. The first variable
+ * lists their nodes, as in "alpha beta", and the second repeats the resource name once for each node. An
+ * empty list is written as a single space, because agents test for exactly that value. */
 static void add_copies(struct list *l, const struct resource *r, const char *what, const char *before,
                        const char *roles)
 {

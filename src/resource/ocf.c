@@ -30,16 +30,21 @@
 
 struct ocf {
         struct program p;
-        struct find *find; /* The running check that the agent exists, which precedes each operation. */
+        /* The check, in a worker thread, that the agent's executable exists; NULL if none is in progress.
+         * This check precedes each operation. */
+        struct find *find;
         struct ocf_advice *advice;
-        find_done_fn *deferred;  /* The next step, which waits for the recommended timeout. */
+        /* The callback of an operation that is waiting for the agent's metadata, which supplies its timeout;
+         * NULL if none is waiting. */
+        find_done_fn *deferred;
         char **new_parameters;   /* The parameters that reload-agent is to apply, or NULL. */
         struct mounted *mounted; /* The mount monitor of a file system; may be NULL. */
         struct storage *storage; /* NULL for the type `ocf`. */
         bool broken;             /* The probe found the resource in a failed state. */
         bool degraded;           /* The resource is degraded, and this has been reported. */
         instant began;           /* When the start began, or when fsck was last seen running. */
-        uint64_t written;        /* See filesystem_is_written(). */
+        /* The disk's count of written sectors at the last call of filesystem_is_written(). */
+        uint64_t written;
         char path[AGENT_PATH];
         struct prerequisites *prerequisites;
         struct ocf_probe probe;
@@ -85,8 +90,9 @@ static enum program_action current_action(const struct resource *r)
                                                : PROGRAM_LOOK;
 }
 
-/* Checks in a worker thread that the agent exists, because its disk might hang, and then calls `on_found`. If
- * the operation needs the agent's recommended timeout, waits for that first. */
+/* Checks that the agent's executable exists, and then calls `on_found`. The check runs in a worker thread,
+ * because the disk that holds the agent might hang. If the operation's timeout must come from the agent's
+ * metadata, which has not arrived yet, the check is deferred until on_advice() is called. */
 static void seek(struct ocf *o, find_done_fn *on_found)
 {
         ocf_probe_cancel(&o->probe);
@@ -143,7 +149,8 @@ static bool is_hopeless(const struct program *p, int status)
 static const char *explain(const struct program *p, enum program_action action,
                            const struct action_result *result, char text[static PROGRAM_TEXT])
 {
-        /* The OCF status of haven's own helpers adds nothing to the reason that they give. */
+        /* If one of haven's own helpers has given a reason, omit its OCF exit status from the message,
+         * because the status adds nothing. */
         bool explained = ((const struct ocf *)p)->storage && strstr(result->output, "ocf-exit-reason:");
 
         return agent_explain(explained || result->timed_out || result->cut_short ? -1 : result->status,
@@ -184,8 +191,9 @@ static int call(struct program *p, enum program_action action, struct action_wan
         return error;
 }
 
-/* Called when the agent's metadata has arrived or is overdue. The recommended timeout also applies to a start
- * or stop that had to begin without it. */
+/* Called when the agent's metadata has arrived, or has taken too long to wait for. Resumes an operation that
+ * was waiting for the metadata. If a start or stop is already running with the default timeout, its timer is
+ * reset to the timeout that the agent recommends. */
 static void on_advice(void *user)
 {
         struct ocf *o = user;
@@ -216,7 +224,8 @@ static void on_found_to_start(void *user, int error)
                                      ? "; check that the package resource-agents is installed on this node"
                                      : "");
         else if (!o->broken || program_run(&o->p, PROGRAM_PREPARING, PROGRAM_STOP) != 0)
-                /* For a broken resource, answered() does this after a cleanup stop. */
+                /* Start the resource now. If the probe found it in a failed state, the condition above has
+                 * instead begun a stop action to clean up, and answered() runs the start afterward. */
                 program_run_start(&o->p);
 }
 
@@ -267,9 +276,10 @@ static void tell_degraded(struct program *p, const struct action_result *result)
         text_copy(p->r.text, sizeof(p->r.text), text);
 }
 
-/* Handles a probe that found neither a running nor a stopped resource. On the owner, the resource counts as
- * failed, so it is stopped before it is started again. On a standby node, the agent might merely be unusable,
- * and the stop that follows decides. */
+/* Handles a probe that could not tell whether the resource is running or stopped. On the owner, the resource
+ * counts as failed, so it is stopped before it is started again. On a standby node, the error might only mean
+ * that the agent cannot work there. The state is then reported as unclear, and the group runs a stop to make
+ * sure. */
 static void found_broken(struct ocf *o, const char *text)
 {
         o->p.step = PROGRAM_IDLE;
@@ -380,8 +390,9 @@ static void stop(struct resource *r)
         program_stop(r);
 }
 
-/* Returns true if the agent has refused both the probe and the stop because it is not installed or configured
- * on this node, and the resource was never seen running. Such an agent cannot have started anything. */
+/* Returns true if a failed stop can be treated as successful because the resource cannot have been running.
+ * That is the case if the resource was never seen running, and the agent has rejected both the probe and the
+ * stop because its software is not installed or configured on this node. */
 static bool never_ran(const struct ocf *o, const struct action_result *stop_result)
 {
         int code = program_exit(stop_result);
@@ -430,7 +441,8 @@ static bool expired(struct resource *r)
 
         if (r->state == RESOURCE_LOOKING)
                 seek_no_more(of(r));
-        /* The check for the agent hangs, so the stop action cannot run. */
+        /* The stop has timed out while still checking that the agent exists, so the stop action never ran.
+         * Abandon the check. */
         if (r->state == RESOURCE_STOPPING && !p->killed && of(r)->find) {
                 seek_no_more(of(r));
                 return program_expired(r);

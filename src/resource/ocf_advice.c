@@ -12,10 +12,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define ANSWER   span_s(60) /* The time limit for haven-agent, whose own limit for the agent is shorter. */
-#define WAIT     span_s(5)  /* The longest delay of an action that needs a recommended timeout. */
+#define ANSWER span_s(60) /* The time limit for haven-agent, whose own limit for the agent is shorter. */
+/* How long an action waits for the agent's recommended timeout before it begins with the default. */
+#define WAIT     span_s(5)
 #define INTERVAL span_s(10)
-#define LEAST    span_s(1) /* A shorter timeout or interval is assumed to be an error in the agent. */
+/* The minimum for a recommended timeout or interval. A shorter value is assumed to be an error in the agent,
+ * and is raised to this one. */
+#define LEAST span_s(1)
 
 #define RELOADABLE "\nreloadable "
 
@@ -136,7 +139,9 @@ void ocf_advice_ask_again(struct ocf_advice *a)
 
         a->asked &= !repeats;
         ocf_advice_ask(a);
-        a->pending &= !repeats; /* Metadata that is never readable must not delay every start. */
+        /* Actions do not wait for a repeated query. Otherwise an agent whose metadata can never be read would
+         * delay every start. */
+        a->pending &= !repeats;
 }
 
 /* Returns the configured timeout, or zero if the agent's recommendation applies. */

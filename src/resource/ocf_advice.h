@@ -7,11 +7,13 @@
 
 struct ocf_advice;
 
-/* Called when a query has finished, or has taken too long to wait for. */
+/* Called when the query for the metadata has finished, or has taken so long that actions should stop waiting
+ * for it. */
 typedef void ocf_advice_fn(void *user);
 
-/* `agent` is like "heartbeat:IPaddr2", or "" if there is no metadata. Neither `agent` nor `setup` is copied. Returns 0 or a
- * negative errno. */
+/* Creates the object that holds an agent's recommendations, without starting the query. `agent` is a name
+ * such as "heartbeat:IPaddr2", or "" for a resource without metadata. `agent` and `setup` are not copied and
+ * must remain valid. Returns 0 or a negative errno. */
 int ocf_advice_new(const struct engine_setup *setup, const char *agent, ocf_advice_fn *on_change, void *user,
                    struct ocf_advice **ret_advice);
 void ocf_advice_free(struct ocf_advice *a);
@@ -22,7 +24,8 @@ void ocf_advice_ask(struct ocf_advice *a);
 void ocf_advice_ask_again(struct ocf_advice *a);
 /* Returns true if the configuration leaves the timeout of the action to the agent. */
 bool ocf_advice_is_needed(const struct config_resource *c, enum program_action action);
-/* Returns true if the action should wait for `on_change`. */
+/* Returns true if the action needs the agent's recommended timeout and the metadata has not arrived yet. The
+ * action should then wait until `on_change` is called. */
 bool ocf_advice_is_pending(const struct ocf_advice *a, const struct config_resource *c,
                            enum program_action action);
 /* Returns the configured timeout, or else the recommended one. */

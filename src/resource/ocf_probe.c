@@ -27,7 +27,8 @@ static const struct problem_type agent_probe_failed = {
         .remedy = "find out on that node why the agent's monitor action hangs or cannot be started",
 };
 
-/* Returns true if anything starts before the resource, and might provide what the agent is missing. */
+/* Returns true if another resource or group starts before `r`. That predecessor might provide what the agent
+ * reports as missing on a standby node, such as a file system with its configuration. */
 static bool has_predecessor(const struct resource *r)
 {
         const struct config *config = r->world->setup.config;
@@ -40,8 +41,9 @@ static bool has_predecessor(const struct resource *r)
                !resource_is(r, &g->resource[0]);
 }
 
-/* Returns true if the agent reports a missing command that belongs in the system's directories. A command
- * elsewhere might be on shared storage. */
+/* Returns true if the agent's output reports a missing command that should be installed on every node: one
+ * that is searched in the PATH, or is under /usr, /bin or /sbin. A command at another path might be on shared
+ * storage that is not mounted here. */
 static bool misses_system_command(const char *output)
 {
         const char *name = strstr(output, MISSING_COMMAND);
@@ -121,8 +123,9 @@ static int start_probe(struct ocf_probe *probe)
         return error;
 }
 
-/* Raises a problem and returns true if the probe is taking unusually long. Many agents have a timeout that is
- * too long to wait for. The probe is still allowed to finish. */
+/* Raises a problem and returns true if the running probe has taken much longer than earlier ones. This
+ * reports a hang early, because the timeout that many agents recommend is very long. The probe is not
+ * terminated. */
 static bool report_hang(const struct ocf_probe *probe, const struct problem_sink *to)
 {
         const struct readiness *check = &probe->readiness;

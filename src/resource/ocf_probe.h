@@ -15,15 +15,19 @@ struct ocf_probe {
 
         struct readiness readiness;
         struct action *action;
-        bool is_timed; /* `began` is the start of the probe whose result comes next. */
+        /* True if `began` holds the start time of the probe in progress, so that its duration can be
+         * measured. */
+        bool is_timed;
         instant began;
 };
 
 /* Starts a probe if one is due, and raises the problem that the last one has found. */
 void ocf_probe_check(struct ocf_probe *probe, const struct problem_sink *to);
-/* Marks the start of a probe that is run for another reason, to learn how long the agent takes. */
+/* Records the start time of a probe that is not part of this readiness check, such as one before an adoption.
+ * ocf_probe_record() uses the time to learn how long the agent normally takes. */
 void ocf_probe_time(struct ocf_probe *probe);
-/* Records the result of a probe that was run for another reason, which postpones the next readiness probe. */
+/* Records the result of a probe. A probe that was run for another purpose also counts as a readiness check,
+ * and so postpones the next one. */
 void ocf_probe_record(struct ocf_probe *probe, const struct action_result *result);
 /* Terminates a running probe, because another action is about to begin. */
 void ocf_probe_cancel(struct ocf_probe *probe);

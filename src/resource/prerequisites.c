@@ -298,8 +298,9 @@ struct problem *prerequisites_check(struct prerequisites **check, const struct r
         return readiness_report(&p->readiness, to);
 }
 
-/* Checks prerequisites that do not keep a group from running, and therefore raises only a warning. The list
- * is treated like a resource that starts last in the group. */
+/* Checks prerequisites that do not keep a group from running, and therefore raises only a warning. The check
+ * uses a dummy resource that counts as the last one in the group, so that paths provided by any of the
+ * group's resources are not reported as missing. */
 static void check_as_warning(struct prerequisites **check, struct resource_world *world, const char *group,
                              const struct prerequisite *list, size_t count, const struct problem_sink *to)
 {
@@ -326,7 +327,8 @@ void prerequisites_check_group(struct prerequisites **check, struct resource_wor
 
         if (group->notify)
                 list[count++] = (struct prerequisite){PREREQUISITE_PROGRAM, group->notify[0]};
-        /* A user applies to the rest of the list, so the checks without one come first. */
+        /* A PREREQUISITE_RUN_AS entry applies to all entries after it. The checks that have no `user` setting
+         * must therefore be added first. */
         for (int with_user = 0; with_user <= 1; with_user++)
                 for (size_t i = 0; i < group->check_count; i++) {
                         const struct check_command *c = &group->check[i].command;

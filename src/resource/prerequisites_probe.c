@@ -146,8 +146,8 @@ static void look_up(const char *path, char *const *mount_points, const struct ac
         }
 }
 
-/* Returns true if the directory that should contain the missing l->path has other entries, unlike an unused
- * mount point. */
+/* Returns true if the parent directory of the missing file l->path contains other files. An empty parent
+ * directory is probably a mount point on which nothing is mounted yet. */
 static bool has_siblings(const struct lookup *l)
 {
         char parent[PATH_MAX];
@@ -261,8 +261,9 @@ static bool check_program(struct prerequisites_probe *p, const struct account *a
         if (l.error)
                 return fail(p, "cannot run %s%s%s: %s", path, a->name ? " as user " : "",
                             a->name ? a->name : "", strerror(l.error));
-        /* Do not open a file that might be on a file system of the group. A script that unmounts a file
-         * system might kill every process that has a file open on it. */
+        /* Skip the check of the file's content if the file might be on one of the group's file systems. A
+         * script that unmounts such a file system might kill every process that has a file open on it, which
+         * would include haven-core. */
         if (l.skipped || (p->has_unknown_provider && p->is_active && !is_system_path(l.path)))
                 return true;
         int fd = open(l.path, O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);

@@ -9,8 +9,8 @@ struct prerequisites_probe {
         size_t count;
         char **mount_points; /* The directories that other resources provide; NULL-terminated. */
         char **environment;  /* The resource's environment, for its PATH; NULL-terminated. */
-        /* A script, agent, unit or process starts first, and might mount or create paths that haven does not
-         * know. */
+        /* True if a script, agent, systemd unit or process starts before this resource. Such a resource might
+         * mount or create paths that haven does not know about. */
         bool has_unknown_provider;
         bool is_active; /* The resource's group, or one that starts before it, is not idle on this node. */
 

@@ -46,9 +46,11 @@ struct process {
         enum phase phase;
         pid_t pid; /* The PID of the guard. */
         int pidfd;
-        struct find *find;   /* The running check that the program exists. */
-        bool sought_early;   /* That check began before the start. */
-        instant found_until; /* Until then, a start can rely on the success of an early check. */
+        /* The check, in a worker thread, that the program exists; NULL if none is in progress. */
+        struct find *find;
+        bool sought_early; /* True if the check in `find` was begun by prepare(), before the start. */
+        /* If an early check has found the program, the time until which a start may skip its own check. */
+        instant found_until;
         struct loop_watch *ended;
         struct resource_cgroup_await *emptied;
         struct loop_timer *remind; /* Repeats the stop signal. */
@@ -144,7 +146,9 @@ static int find_recorded(struct process *p)
         if (sscanf(text, "%d %llu", &pid, &ticks) != 2 || pid <= 1)
                 return 0;
         int fd = (int)syscall(SYS_pidfd_open, pid, 0);
-        if (fd == -1) /* EINVAL and ENOENT mean that the PID now belongs to a thread. */
+        /* The guard no longer exists if the PID is unused (ESRCH) or has been reused for a thread (EINVAL,
+         * ENOENT). */
+        if (fd == -1)
                 return errno == ESRCH || errno == EINVAL || errno == ENOENT ? 0 : -errno;
         /* Check the identity only after opening the pidfd, so that PID reuse cannot make the pidfd refer to
          * another process. */
@@ -295,7 +299,8 @@ static bool kill_guard_children(const struct process *p)
         FILE *children = fopen(path, "re");
         if (!children)
                 return true;
-        /* The file belongs to the guard only if the guard still exists after the file was opened. */
+        /* Make sure that the guard still exists now that the file is open. Otherwise its PID might have been
+         * reused, and the file would list the children of another process. */
         if (syscall(SYS_pidfd_send_signal, p->pidfd, 0, NULL, 0) == 0)
                 while (fscanf(children, "%d", &pid) == 1 && pid > 1) {
                         kill(-pid, SIGKILL);
@@ -308,8 +313,9 @@ static bool kill_guard_children(const struct process *p)
 
 static void kill_all(struct process *p)
 {
-        /* With neither a cgroup nor a PID namespace, as in most containers, killing the guard ends nothing else.
-         * If the command cannot be killed, the guard must stay: its end would be reported as a completed stop. */
+        /* If there is neither a cgroup nor a PID namespace, as in most containers, killing the guard would
+         * not kill the command. Kill the guard's children first in that case. If that is not permitted, leave
+         * the guard running, because its exit would be reported as a completed stop. */
         p->kill_denied = !p->cgroup[0] && p->pidfd != -1 && !has_pid_namespace(p) && !kill_guard_children(p);
         if (p->kill_denied)
                 return;
@@ -400,7 +406,8 @@ static void on_found(void *user, int error)
                 p->found_until = error ? INSTANT_LONG_AGO : instant_add(instant_now(), FIND_FRESH);
         else if (!error)
                 start_found(p);
-        /* A resource that has started since, such as the group's disk, might provide the program. */
+        /* The early check did not find the program. Check again, because a resource that has started since
+         * then, such as the group's file system, might provide it. */
         else if (p->sought_early)
                 seek_to_start(p);
         else
@@ -446,7 +453,8 @@ static void start(struct resource *r)
                 seek_to_start(p);
                 return;
         }
-        assert(!p->find); /* The result of a running check would start the process a second time. */
+        /* No check may be in progress here, because its callback would start the process a second time. */
+        assert(!p->find);
         p->found_until = INSTANT_LONG_AGO;
         start_found(p);
 }

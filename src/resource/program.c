@@ -82,7 +82,8 @@ int program_call(struct program *p, const struct action_want *want)
 
 int program_run(struct program *p, enum program_step step, enum program_action action)
 {
-        /* The resource's timer enforces the time limit of these steps. */
+        /* Start and stop actions get no timeout of their own, because the resource's timer (resource_timer())
+         * already limits them. */
         bool ends = step == PROGRAM_STARTING || step == PROGRAM_STOPPING;
         /* The final probe runs outside the cgroup, which has just been killed. A probe starts no daemons that
          * would need tracking. */
@@ -119,8 +120,10 @@ static void on_left(void *user)
                 loop_timer_set(p->pause, SPAN_ZERO);
 }
 
-/* Schedules the next health check. The cgroup is not monitored after an early check, only after a regular
- * one. Otherwise the short-lived processes that some agents leave behind would trigger checks endlessly. */
+/* Schedules the next health check. After a regularly scheduled check, this function also watches the cgroup,
+ * so that the exit of the resource's last process triggers a check at once. After such a triggered check, the
+ * cgroup is not watched. Otherwise the short-lived processes that some agents leave behind would trigger one
+ * check after another. */
 static void watch_again(struct program *p)
 {
         span interval = p->how->interval(p);
@@ -286,7 +289,9 @@ static void on_drained(void *user)
         program_stopped(p, p->killed ? "had to be killed, because it did not stop normally" : "");
 }
 
-/* The program reports that the resource has stopped, but its processes might not have exited yet. */
+/* Continues a stop after the program has reported that the resource is stopped. The stop is complete only
+ * when the cgroup is empty, so this function gives the remaining processes some time to exit before they are
+ * killed. */
 void program_stop_worked(struct program *p)
 {
         if (!cgroup_populated(p->cgroup)) {
@@ -349,7 +354,8 @@ static void on_last_look(struct program *p, const struct action_result *result)
         if (p->how->judge(p, result) == PROGRAM_RUNS_NOT) {
                 program_stop_worked(p);
         } else if (p->tries++ < LAST_LOOKS) {
-                /* A killed process might not have been reaped yet, and would still respond to `kill -0`. */
+                /* Probe again after a pause. A killed process that has not been reaped yet still looks alive
+                 * to a script that tests it with `kill -0`. */
                 p->step = PROGRAM_LAST_PAUSE;
                 loop_timer_set(p->pause, LAST_LOOK_PAUSE);
         } else {

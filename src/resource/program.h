@@ -72,12 +72,14 @@ struct program {
         struct action *action;
         struct loop_timer *pause; /* The delay until the next check, stop attempt or kill. */
         struct resource_cgroup_await *drained;
-        /* Triggers an early health check when all processes of the resource have exited. */
+        /* Waits for the cgroup of the running resource to become empty, which triggers a health check ahead
+         * of schedule. */
         struct resource_cgroup_await *left;
         int tries;
         int unclear;
-        bool hurry;    /* Another health check must follow the running one immediately. */
-        bool early;    /* The next or running health check is an early one. */
+        bool hurry; /* Another health check must follow the running one immediately. */
+        /* The next or running health check was triggered ahead of schedule, instead of by the interval. */
+        bool early;
         bool unusable; /* The probe before this stop failed because the program cannot work on this node. */
         bool late;     /* The start has timed out. */
         bool killed;   /* This stop has escalated to SIGKILL. */
@@ -111,8 +113,9 @@ void program_started(struct program *p, const struct action_result *result);
 /* Records that the resource is running, and begins its periodic health checks. */
 void program_watch(struct program *p);
 
-/* The possible next steps of a stop: run the stop action, probe the resource, wait for leftover processes
- * after a successful stop, or report success or failure. */
+/* These functions are the steps of a stop. program_run_stop() runs the stop action. program_stop_look()
+ * probes whether the resource is still running. program_stop_worked() waits for leftover processes after a
+ * successful stop action. program_stopped() and program_stop_failed() report the final result. */
 void program_run_stop(struct program *p);
 void program_stop_look(struct program *p);
 void program_stop_worked(struct program *p);

@@ -25,8 +25,10 @@
 #include <unistd.h>
 
 #define TICK       span_ms(200)
-#define SCORE_LOOK span_s(2)  /* The health check interval while waiting for a promotion score. */
-#define RETRY      span_s(10) /* The delay after a failed start on a standby node, times the failure count. */
+#define SCORE_LOOK span_s(2) /* The health check interval while waiting for a promotion score. */
+/* After a failed start on a standby node, the next attempt is delayed by this time multiplied by the number
+ * of failures so far. */
+#define RETRY      span_s(10)
 #define RETRY_MAX  30
 #define STOPS_MAX  3
 #define LAST_LOOKS 10
@@ -48,10 +50,10 @@ struct promotable {
         struct action *action;
         enum verb verb; /* The running action. */
         struct operation operation;
-        enum verb doing;  /* The action that `operation` announces. */
+        enum verb doing;  /* The action about which the instances are being notified through `operation`. */
         struct news news; /* The notification that the agent is being given. */
         enum role role;
-        bool awake;  /* This node manages an instance, so step() is active. */
+        bool awake;  /* True once this node manages a local instance. step() does nothing until then. */
         bool wanted; /* An instance is to run here, promoted or not. */
         bool killed;
         int stops, unclear, failures;
@@ -130,7 +132,8 @@ static void run(struct promotable *p, enum verb verb)
 
         agent_make_notes();
         if (verb == VERB_START && cgroup_populated(p->cgroup))
-                resource_cgroup_kill(p->cgroup); /* Left over from an earlier instance. */
+                /* Kill any processes that are left over from an earlier instance. */
+                resource_cgroup_kill(p->cgroup);
         if (p->cgroup[0] && resource_cgroup_make(p->cgroup) != 0)
                 p->cgroup[0] = '\0';
         p->verb = verb;
@@ -179,8 +182,9 @@ static void keep_reason(struct promotable *p, const struct action_result *result
         text_format(p->why, sizeof(p->why), "%s: %s", action_of[p->verb], text);
 }
 
-/* Handles the result of a probe. An agent that is not installed or configured has started nothing, unless its
- * instance was seen running. */
+/* Sets the role from the result of a probe. If the agent reports that its software is not installed or
+ * configured, the instance counts as stopped, because the agent cannot have started anything. This does not
+ * apply if the instance has been seen running. */
 static void on_probed(struct promotable *p, const struct action_result *result)
 {
         enum role role = judge(result);
@@ -189,7 +193,8 @@ static void on_probed(struct promotable *p, const struct action_result *result)
                       program_exit(result) != AGENT_NOT_PERMITTED;
 
         keep_reason(p, result);
-        /* A killed process might not have been reaped yet, and would still respond to `kill -0`. */
+        /* After a kill, leave the role unknown so that the probe is repeated. A killed process that has not
+         * been reaped yet still looks alive to an agent that tests it with `kill -0`. */
         if (p->killed && role != ROLE_STOPPED && role != ROLE_FOLLOWS && !absent && ++p->stops < LAST_LOOKS)
                 return;
         p->stops = 0;
@@ -436,7 +441,8 @@ static void on_done(void *user, const struct action_result *result)
 
 /* --- Resource operations --- */
 
-/* Aborts the current operation for a stop, unless it is a running stop or demotion. */
+/* Prepares for a stop by aborting the action or notification in progress. A running stop or demote action is
+ * left to finish, because it already serves that purpose. */
 static void turn_round(struct promotable *p)
 {
         bool down = p->verb == VERB_STOP || p->verb == VERB_DEMOTE;
@@ -454,7 +460,8 @@ static void turn_round(struct promotable *p)
 static void set_deadline(struct promotable *p)
 {
         if (p->r.state == RESOURCE_STARTING)
-                resource_timer(&p->r, span_times(limit(p, VERB_START), 3)); /* Includes the promotion. */
+                /* The deadline must cover the promotion as well as the start. */
+                resource_timer(&p->r, span_times(limit(p, VERB_START), 3));
         else if (p->r.state == RESOURCE_STOPPING)
                 resource_timer(&p->r, span_times(limit(p, VERB_STOP), 2));
         else if (p->r.state == RESOURCE_LOOKING)
@@ -557,8 +564,9 @@ static bool is_ours(const struct resource *r)
         return g >= 0 && memchr(c->group[g].node, r->world->setup.self, c->group[g].node_count);
 }
 
-/* With `held`, the instance might be promoted here, so it is left alone until the group adopts or stops
- * it. */
+/* Sets whether an unpromoted instance is to run on this node, and begins to manage it if so. `held` means
+ * that this node holds the group. After a restart of haven-core, the instance might then be promoted, so it
+ * is left alone until the group adopts or stops it. */
 static void ready(struct resource *r, bool wanted, bool held)
 {
         struct promotable *p = of(r);
@@ -579,7 +587,8 @@ static void ready(struct resource *r, bool wanted, bool held)
         soon(p);
 }
 
-/* Stops the local instance permanently. Only a shutdown of havend waits for this stop. */
+/* Stops the local instance permanently. The stop action continues in the background after the resource has
+ * been freed (last_stop.h). A shutdown of havend waits for the action, but a reload does not. */
 static void withdraw(struct resource *r)
 {
         struct promotable *p = of(r);

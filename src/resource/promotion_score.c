@@ -52,7 +52,8 @@ const char *promotion_obstacle(const struct resource *r)
         return best > own ? "another node has a higher promotion score" : NULL;
 }
 
-/* Some agents give a score to only one of several replicas, so a replica without a score is not a fault by itself. */
+/* The other nodes are considered too, because some agents give a score to only one of several replicas. A
+ * replica without a score is therefore no fault as long as another replica has one. */
 bool promotion_has_candidate(const struct resource *r)
 {
         const struct engine_setup *s = &r->world->setup;

@@ -10,7 +10,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-/* The interval at which the address is restored if other software has removed it. */
+/* The interval at which haven checks the address, and restores it if other software has removed it. */
 #define LOOK_AGAIN span_s(10)
 
 struct realserver {
@@ -105,8 +105,9 @@ static bool expired(struct resource *r)
         return true;
 }
 
-/* Raises a problem if the interface is missing. Only IPv4 needs the interface, for its ARP settings. While
- * the resource is started, expired() checks those settings. */
+/* Raises a problem if the configured interface does not exist. Only an IPv4 address needs the interface,
+ * because haven changes the interface's ARP settings. A started resource is skipped here, because expired()
+ * already checks those settings periodically. */
 static void readiness(struct resource *r, const struct problem_sink *to)
 {
         if (r->state != RESOURCE_STARTED && r->config.ip.family == AF_INET && r->config.device[0] &&

@@ -18,7 +18,9 @@
 
 struct script {
         struct program p;
-        struct find *find; /* The running check that the script exists, before a start or stop. */
+        /* The check, in a worker thread, that the script exists; NULL if none is in progress. It precedes
+         * each start and stop. */
+        struct find *find;
         struct prerequisites *prerequisites;
 };
 
@@ -54,8 +56,9 @@ static enum program_answer judge_heartbeat(const char *output)
                        : PROGRAM_RUNS_NOT;
 }
 
-/* Returns true if the status action itself has failed. Its output then lacks "running" too, but must not
- * confirm a stop. */
+/* Returns true if the status action of a heartbeat script has itself failed, instead of reporting a state.
+ * The output of a failed action does not contain "running", so judge_heartbeat() would wrongly take it as
+ * proof that the resource has stopped. */
 static bool heartbeat_status_failed(const struct action_result *look)
 {
         int code = program_exit(look);
@@ -71,7 +74,7 @@ static enum program_answer judge_lsb(const struct program *p, int code)
         case 1: /* Dead, but its PID file exists. */
         case 2: /* Dead, but its lock file exists. */
         case 3: /* Not running. */ return PROGRAM_RUNS_NOT;
-        case 5: /* Not installed, but a program that was running might still be. */
+        case 5: /* Not installed. If the resource was seen running, its process might still exist. */
                 return resource_was_seen(&p->r) ? PROGRAM_UNCLEAR : PROGRAM_RUNS_NOT;
         default: return PROGRAM_UNCLEAR;
         }
@@ -161,7 +164,8 @@ static void on_found(void *user, int error)
                 program_run_start(p);
                 return;
         }
-        error = program_run(p, PROGRAM_PREPARING, PROGRAM_LOOK); /* Is it already running? */
+        /* As heartbeat does, run `status` first, and skip the start if the resource is already running. */
+        error = program_run(p, PROGRAM_PREPARING, PROGRAM_LOOK);
         if (error)
                 resource_say(&p->r, RESOURCE_EV_START_FAILED, "cannot run the script: %s", strerror(-error));
 }
@@ -286,7 +290,8 @@ static void stop(struct resource *r)
         program_stop(r);
 }
 
-/* A search for the script that hangs on its disk is treated like an action that has timed out. */
+/* Handles a timeout. If the check that the script exists is still hanging, the check is abandoned, and the
+ * operation times out as if the script itself had hung. */
 static bool expired(struct resource *r)
 {
         seek_no_more(r);

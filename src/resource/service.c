@@ -24,11 +24,14 @@
 #include <unistd.h>
 
 #define KILL_GRACE span_s(5)
-/* The retry delay while systemd is away, typically for a third of a second. */
+/* The delay before a request is repeated while systemd is not on the bus. systemd is typically unreachable
+ * for a third of a second when it reexecutes itself. */
 #define ASK_ANEW    span_ms(250)
 #define LOOK_ANEW   span_s(1)
 #define STEADY_MOST span_s(10)
-/* The time for havend's own stop to begin if systemd stops the unit and havend at once. */
+/* How long to wait before reporting a failure when the unit was stopped outside haven. During a system
+ * shutdown, systemd might stop the unit and havend at the same time, and havend's own stop command should
+ * arrive first. */
 #define ORDERS_COME   span_ms(500)
 #define JOB_PATH      96
 #define QUERY_EVERY   span_s(20)
@@ -44,9 +47,11 @@ struct service {
         char job[JOB_PATH];       /* The path of the job that systemd queued for `order`; "" if unknown. */
         char refusal[160];        /* systemd's reason for refusing the stop, or "". */
         instant fell; /* Since when the started unit has been down or unstable; 0 if it is healthy. */
-        bool up;      /* The unit was up at the last query; relevant while `fell` is set. */
+        bool up;      /* True if the unit was up at the last query. This matters only while `fell` is set. */
         bool stopped; /* The unit was stopped outside haven, and no job is starting it. */
-        int keeps;    /* The locked file for bus_keep(), or -1. */
+        /* The descriptor of the file whose lock keeps the unit running at system shutdown (bus_keep()), or
+         * -1. */
+        int keeps;
         bool meddled; /* A job that haven did not request has finished since the unit was last up. */
         struct readiness readiness;
         struct unit_command command; /* The unit's command, as systemd last reported it. */
@@ -251,7 +256,9 @@ static void judge_started(struct service *s, const struct bus_unit_state *state)
         if (is_down(state) && s->stopped)
                 return;
         s->stopped = is_down(state) && s->meddled && !strcmp(state->active, "inactive");
-        if (s->stopped) { /* If the whole machine is shutting down, havend is about to be stopped too. */
+        /* Wait briefly before reporting a failure. If the whole machine is shutting down, havend is about to
+         * stop the group anyway. */
+        if (s->stopped) {
                 text_format(r->text, sizeof(r->text), "%s is inactive: it was stopped outside of haven",
                             r->config.unit);
                 resource_timer(r, ORDERS_COME);
@@ -336,7 +343,7 @@ static void on_order_failed(void *user, enum bus_order what, enum bus_error erro
         } else if (what == BUS_START) {
                 resource_say(&s->r, error == BUS_NEVER ? RESOURCE_EV_START_REFUSED : RESOURCE_EV_START_FAILED,
                              "%s", text);
-        } else { /* The unit might have stopped anyway, which is sufficient. */
+        } else { /* systemd has refused to stop or kill the unit. Query the unit's state, because the stop still succeeds if the unit is down anyway. */
                 s->taken = true;
                 text_copy(s->refusal, sizeof(s->refusal), text);
                 look_now(s);
@@ -371,7 +378,9 @@ static void on_changed(void *user)
         case RESOURCE_STARTED:
         case RESOURCE_STOPPING: bus_look(s->unit); break;
         case RESOURCE_STOPPED:
-                /* Querying an inactive unit loads and unloads it, which would signal another change. */
+                /* Query a stopped unit only if it was found running outside haven. Querying an inactive unit
+                 * makes systemd load and unload it, which signals another change and would cause an endless
+                 * loop. */
                 if (s->r.stray)
                         bus_look(s->unit);
                 break;
@@ -414,7 +423,8 @@ static void on_load_state(void *user, const char *load_state, const struct unit_
 
         if (strcmp(s->command.program, command->program) != 0 ||
             strcmp(s->command.user, command->user) != 0) {
-                prerequisites_free(s->prerequisites); /* The last result is for another command. */
+                /* The unit's command has changed, so discard the result of checking the old one. */
+                prerequisites_free(s->prerequisites);
                 s->prerequisites = NULL;
         }
         s->command = *command;

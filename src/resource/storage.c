@@ -229,8 +229,8 @@ static bool is_offline(const struct engine_setup *setup, const char *node)
         return index >= 0 && index != setup->self && setup->is_silent && setup->is_silent(setup->user, index);
 }
 
-/* Raises the findings of the last health check. A problem type with a delay can be transient, so a single
- * health check does not confirm it. */
+/* Raises the problems that the last health check has found. A problem type that has a delay (`delay_s`) can
+ * be transient, so such a problem is marked as confirmed only if two health checks in a row have found it. */
 static void raise_findings(const struct storage *s, const struct problem_sink *to)
 {
         for (size_t i = 0; i < s->count; i++) {
@@ -246,8 +246,9 @@ static void raise_findings(const struct storage *s, const struct problem_sink *t
         }
 }
 
-/* Runs an early health check to confirm a new finding, and reports a hung check of a GlusterFS volume.
- * Waiting for two regular intervals, or for the check's timeout, would delay the problem too long. */
+/* Does two things so that problems are reported sooner. It runs the health check ahead of schedule to confirm
+ * a new problem, instead of waiting for the next regular check. It also reports a hung health check of a
+ * GlusterFS volume without waiting for the check's timeout. */
 static void follow_health_check(struct storage *s, const struct problem_sink *to)
 {
         struct program *p = s->p;
@@ -339,8 +340,9 @@ static void on_probed(void *user, const struct action_result *result)
                                  "cannot check whether this node could start the resource: %s", result->text);
 }
 
-/* Returns true if the NFS server of another group listens on all addresses on one of this server's ports.
- * Such a server never runs on the same node as this one. */
+/* Returns true if the NFS server of another group uses one of this server's ports on all addresses. The two
+ * servers never run on the same node at once, so it is not a problem if the readiness check finds that port
+ * in use by the other server. */
 static bool shares_port(const struct config *config, const struct resource *r)
 {
         for (const struct config_group *g = config->group; g < config->group + config->group_count; g++)
@@ -375,8 +377,9 @@ static char **probe_environment(const struct program *p, const struct config_gro
         return filesystem_environment(p, &call);
 }
 
-/* Starts the action "ready". It is never killed, because a hung read would survive the kill, and further
- * probes would pile up behind it. */
+/* Starts the helper's action "ready", which checks whether this node could start the resource. The action has
+ * no timeout and is never killed. A process that hangs in a disk read would survive the kill, and each new
+ * probe would add another hung process. */
 static void start_probe(struct storage *s, const struct config_group *g)
 {
         char **environment = probe_environment(s->p, g);

@@ -7,10 +7,10 @@
 
 struct storage;
 
-/* `helper` is the path of the resource's helper program, and must outlive the result. Returns NULL if memory
- * runs out. */
+/* Creates the problem tracking for a storage resource. `helper` is the path of the resource's helper program,
+ * and must remain valid until storage_free(). Returns NULL if memory runs out. */
 struct storage *storage_new(struct program *p, const char *helper);
-/* Accepts NULL. */
+/* Frees `s`, which may be NULL. */
 void storage_free(struct storage *s);
 /* Records the problems in the output of a health check that has found the resource running. */
 void storage_monitored(struct storage *s, const struct action_result *result);

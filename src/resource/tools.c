@@ -18,9 +18,11 @@
 
 #define ASKING_MAX 32          /* The maximum number of concurrent queries. */
 #define AGAIN      span_ms(50) /* The interval for polling whether all nodes have a note. */
-#define PATIENCE   span_s(20)  /* After this timeout, the reply is an error, never "not set". */
-#define EVER       "ever"      /* The lifetime of an attribute that survives a restart of havend. */
-#define FIELDS     5
+/* How long a query may wait for the other nodes. After this time the reply is an error, so that the agent
+ * never wrongly concludes that an attribute is not set. */
+#define PATIENCE span_s(20)
+#define EVER     "ever" /* The lifetime of an attribute that survives a restart of havend. */
+#define FIELDS   5
 
 static const char *const names[] = {"crm_master", "crm_attribute", "attrd_updater", "crm_node",
                                     "crm_mon",    "crm_resource",  "pacemakerd"};
@@ -30,7 +32,8 @@ struct asking {
         int fd; /* -1 if this slot is free. */
         struct loop_watch *readable;
         instant since;
-        /* The note that must reach all nodes; "" to wait for the notes of all nodes. */
+        /* What the reply is waiting for. This is either the name of a note that must first reach all online
+         * nodes, or "" if this node must first receive the notes of all other nodes. */
         char wait[TOOLS_TEXT];
         bool waits;
         char text[TOOLS_TEXT]; /* The query. */
@@ -71,8 +74,9 @@ static bool is_online(const struct resource_world *w, size_t node)
         return (int)node == w->setup.self || !w->setup.is_silent(w->setup.user, (int)node);
 }
 
-/* Returns true if the node is offline. Its transient attributes then disappear, as under Pacemaker. Agents
- * wait for the score of a failed node to disappear before they set a score for another node. */
+/* Returns true if the node is offline. The transient attributes of an offline node count as unset, as under
+ * Pacemaker. Agents rely on this: they wait for the promotion score of a failed node to disappear before they
+ * set a score for another node. */
 static bool is_lost(const struct resource_world *w, const char *node)
 {
         int n = config_find_node(w->setup.config, node);

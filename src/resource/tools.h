@@ -3,8 +3,9 @@
  * in their PATH, and answers their queries on a socket.
  *
  * An attribute belongs to a node or to the cluster ("*"), and is replicated to all nodes (struct
- * engine_notes). A tool gets its reply only when the reply is true for the whole cluster. A value that was
- * set has reached every online node, and a value that is reported as missing is missing on all of them. */
+ * engine_notes). The reply to a tool is delayed until it holds for the whole cluster. Setting a value
+ * succeeds only when the value has reached every online node. An attribute is reported as missing only when
+ * it is missing on all online nodes. */
 #pragma once
 
 #include "resource/kind.h"
@@ -15,7 +16,7 @@ struct tools;
 
 /* Creates world->tools, unless it already exists. Returns 0 or a negative errno. */
 int tools_open(struct resource_world *world);
-/* Accepts NULL. */
+/* Frees `t`, which may be NULL. */
 void tools_free(struct tools *t);
 /* Returns the directory that contains the tools. */
 const char *tools_directory(const struct tools *t);

@@ -13,8 +13,9 @@ struct parser {
         bool has_own_root, has_own_paths, has_dynamic_user;
 };
 
-/* Each read_*() function in the table `properties` is called inside the property's value, and need not read
- * all of it. */
+/* The read_*() functions below parse the properties in the table `properties`. When one is called, the
+ * message is positioned inside the property's value. The function need not read the whole value, because the
+ * caller skips the rest. */
 
 static int read_start(struct parser *p)
 {

@@ -19,8 +19,9 @@
 
 #define MOUNTINFO_BYTES_MAX (256 * 1024) /* a machine with many containers has thousands of mounts */
 #define CGROUP_BYTES_MAX    8192
-#define EMPTY_TRIES         200 /* times EMPTY_PAUSE_NS: two seconds for killed processes to exit */
-#define EMPTY_PAUSE_NS      10000000
+/* Number of pauses of EMPTY_PAUSE_NS (two seconds in total) for which to wait until a cgroup is empty. */
+#define EMPTY_TRIES    200
+#define EMPTY_PAUSE_NS 10000000
 
 /* Extracts the path from the line of the unified hierarchy, which begins with "0::" (cgroups(7)). */
 static bool own_cgroup(const char *cgroup, char *own, size_t size)
@@ -229,7 +230,8 @@ int cgroup_kill(const char *path)
         return each_directory(path, visit_kill);
 }
 
-/* The wait is needed because killed processes take a moment to leave their cgroup. */
+/* A cgroup cannot be removed while it has processes, and killed processes take a moment to leave it. This
+ * function therefore waits first. */
 int cgroup_clear(const char *path)
 {
         const struct timespec pause = {.tv_nsec = EMPTY_PAUSE_NS};
@@ -241,7 +243,8 @@ int cgroup_clear(const char *path)
         return each_directory(path, visit_remove);
 }
 
-/* A process may fork or exit meanwhile, so this repeats until the directory is empty. */
+/* Moves the processes of one cgroup. Repeats until the cgroup is empty, because a process may fork or exit in
+ * the meantime. */
 static int move_processes(const char *from, const char *to)
 {
         const struct timespec pause = {.tv_nsec = EMPTY_PAUSE_NS};
@@ -257,7 +260,8 @@ static int move_processes(const char *from, const char *to)
                         return errno == ENOENT ? 0 : -errno;
                 while ((!error || error == -ESRCH) && fgets(line, sizeof(line), procs)) {
                         empty = false;
-                        /* 0 is a process in another PID namespace; written back, it would mean this process */
+                        /* The kernel lists a process in another PID namespace as 0. Writing 0 would move this
+                         * process instead. */
                         error = atoi(line) > 0 ? write_file(to, "cgroup.procs", line) : -EPERM;
                 }
                 fclose(procs);

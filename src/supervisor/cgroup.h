@@ -25,10 +25,11 @@ int cgroup_path_find(const char *mountinfo, const char *cgroup, char *path, size
  * `path` set to "". */
 int cgroup_claim(const char *run_dir, char *path, size_t size, bool *ret_leftovers);
 
-/* The path that cgroup_claim() would choose in the process `pid`; 0: in this process. 0 or a negative errno. */
+/* Writes to `path` the cgroup that cgroup_claim() would choose in the process `pid`, or in this process if
+ * `pid` is 0. Returns 0 or a negative errno. */
 int cgroup_path_for(pid_t pid, const char *run_dir, char *path, size_t size);
-/* Moves every process in and below `from` to the same place below `to`, and removes `from`. 0, or a negative errno after
- * moving the processes back. */
+/* Moves every process in and below `from` to the same place below `to`, and removes `from`. Returns 0, or a
+ * negative errno after moving the processes back. */
 int cgroup_move(const char *from, const char *to);
 
 /* Returns whether the process is in the CGROUP_DATA sibling of the supervisor's cgroup `path`, and must

@@ -21,13 +21,14 @@
 /* If haven-core has run for this long, its exit is not treated as a startup failure, and it is restarted
  * immediately. */
 #define CORE_SETTLED span_s(1)
-/* A shutdown is abandoned when no resource has been stopping for this long. systemd waits STOP_MARGIN longer,
- * which matches TimeoutStopSec in havend.service. */
+/* A clean shutdown is given up, and everything is released by force, if haven-core has not reported a
+ * stopping resource for this long. systemd waits STOP_MARGIN longer; the sum matches TimeoutStopSec in
+ * havend.service. */
 #define STOP_TIMEOUT span_s(90)
 #define STOP_MARGIN  span_s(10)
 
-/* The delay before a restart, by the number of consecutive early exits. The first restarts happen before the
- * lease expires. */
+/* The delay before haven-core is restarted, depending on how many times in a row it has exited soon after its
+ * start. The first delays are short enough for the restart to happen before the lease expires. */
 static const int64_t restart_delay_ms[] = {0, 10, 100, 1000};
 
 static void fd_inherit(int fd, const char *name)
@@ -71,7 +72,8 @@ static _Noreturn void core_become(const struct supervisor *s, int control, pid_t
         fd_inherit(s->lease, INHERIT_LEASE);
         fd_inherit(s->watch, NULL); /* Its number is in the shared memory. */
         setenv(INHERIT_PROGRAM, s->program, 1);
-        unsetenv("NOTIFY_SOCKET"); /* The unit has NotifyAccess=main. */
+        /* Only the supervisor may send notifications to systemd, because the unit has NotifyAccess=main. */
+        unsetenv("NOTIFY_SOCKET");
         options_argv(&s->options, s->core_program, argv);
         sigemptyset(&none);
         sigprocmask(SIG_SETMASK, &none, NULL);
@@ -133,7 +135,8 @@ static void on_line(struct supervisor *s, const char *line)
         if (strcmp(line, SAY_READY) == 0) {
                 s->core_ready = true;
                 daemon_ready(s);
-                /* This haven-core was started to stop its predecessor's resources cleanly. */
+                /* During a shutdown, this haven-core was started only to stop the resources of its
+                 * predecessor cleanly. Tell it to do so now that it is ready. */
                 if (s->stopping)
                         kill(s->core, SIGTERM);
         } else if (strcmp(line, SAY_STOPPED) == 0) {
@@ -202,7 +205,8 @@ static void core_left(struct supervisor *s)
         end(s, HAVEND_EXIT_OK);
 }
 
-/* If havend must stop or cannot detach, another core adopts the groups and rejoins the cluster. */
+/* Handles the exit of haven-core after `haven detach`. If havend must stop or cannot detach, another
+ * haven-core is started, which adopts the groups and rejoins the cluster. */
 static void core_detached(struct supervisor *s, instant now)
 {
         s->detached = !s->stopping && !atomic_load(&s->ledger->reset_wanted) && detach_leave(s);
@@ -280,7 +284,9 @@ void core_died(struct supervisor *s, int status, instant now)
                 log_info("the haven-core process (pid %d) exited normally", (int)pid);
                 core_left(s);
         } else if (s->clearing) {
-                s->restart_at = now; /* A forced release killed it; restart when all processes are gone. */
+                /* A forced release has killed haven-core. It is restarted as soon as all killed processes are
+                 * gone. */
+                s->restart_at = now;
         } else if (s->stopping && !release_wanted(s)) {
                 log_info(
                         "the haven-core process ended during shutdown (%s); it was running no resources, so nothing needs to be cleaned up",
@@ -311,8 +317,9 @@ void core_stop(struct supervisor *s, bool again, instant now)
         notify("STOPPING=1");
         s->stopping = true;
         s->stop_until = instant_add(now, STOP_TIMEOUT);
-        /* SIGTERM would kill a haven-core that is not ready yet. If there are resources to adopt, on_line()
-         * sends the signal when haven-core is ready. */
+        /* A haven-core that is not ready yet has no handler for SIGTERM, and would die without stopping
+         * anything. If there are resources to stop, leave it to on_line() to send the signal once haven-core
+         * is ready. */
         if (s->core && (s->core_ready || !release_wanted(s)))
                 kill(s->core, SIGTERM);
         else if (!s->core && !release_wanted(s))

@@ -1,4 +1,5 @@
-/* The supervisor exits while the groups keep running, and the next one continues as the same incarnation (rule 39).
+/* Lets the supervisor exit while the groups keep running, and lets the next supervisor continue as the same
+ * incarnation (rule 39).
  *
  * In between, haven-detached (holder.h) keeps the ledger and the guards' pipe. systemd kills whatever remains in a unit
  * that stops, so the holder runs in a scope unit, and the resources' cgroups move there and back. STATE_DIR/detached records
@@ -24,7 +25,7 @@
 #define HOLDER_START_MS 10000
 #define RECORD_SIZE     (LEDGER_PATH + 64)
 
-/* "PID STARTTIME\nCGROUP\n" */
+/* The contents of STATE_DIR/detached, stored as "PID STARTTIME\nCGROUP\n". */
 struct record {
         int pid;
         unsigned long long started;
@@ -63,7 +64,8 @@ static int record_read(const char *directory, char path[static PATH_SIZE], struc
         if (sscanf(text, "%d %llu\n%n", &ret_record->pid, &ret_record->started, &head) != 2 ||
             ret_record->pid <= 1 || !text_copy(ret_record->cgroup, sizeof(ret_record->cgroup), text + head))
                 return -EBADMSG;
-        const char *name = strrchr(ret_record->cgroup, '/'); /* its processes may be killed */
+        /* Accept only one of haven's cgroups, because discard() may kill its processes. */
+        const char *name = strrchr(ret_record->cgroup, '/');
         return name && strncmp(name, "/haven.", strlen("/haven.")) == 0 ? 0 : -EBADMSG;
 }
 
@@ -77,13 +79,13 @@ static void record_remove(const struct supervisor *s)
                 unlink(path);
 }
 
-/* --- exiting --- */
+/* --- Exiting --- */
 
 static _Noreturn void holder_become(const struct supervisor *s, char *program, int ready)
 {
         int fds[] = {s->ledger_fd, s->life_write, ready};
         char unit[64];
-        /* the order at shutdown is that of havend.service */
+        /* The After= list gives the scope the same place in the shutdown order as havend.service. */
         char *argv[] = {
                 "systemd-run",
                 "--scope",
@@ -110,7 +112,8 @@ static _Noreturn void holder_become(const struct supervisor *s, char *program, i
         _exit(HAVEND_EXIT_FAILURE);
 }
 
-/* Sets r->pid as soon as there is a process. */
+/* Starts the holder and waits until it is running. Sets r->pid as soon as a process exists, even if the
+ * function then fails. */
 static int holder_start(const struct supervisor *s, struct record *r)
 {
         char program[PATH_SIZE], byte;
@@ -163,7 +166,7 @@ bool detach_leave(struct supervisor *s)
         return false;
 }
 
-/* --- starting --- */
+/* --- Starting --- */
 
 static bool holder_runs(const struct record *r)
 {
@@ -183,7 +186,8 @@ static int holder_open(const struct record *r, int number, int flags, int *ret_f
         return *ret_fd == -1 ? -errno : 0;
 }
 
-/* Whether no other havend has run here since the ledger was left, and `haven init` has not either. */
+/* Returns whether the shared memory state is still valid: neither another havend nor `haven init` has run
+ * here since the node detached. */
 static bool is_current(const struct supervisor *s, struct ledger *l)
 {
         uint64_t boot;
@@ -191,12 +195,13 @@ static bool is_current(const struct supervisor *s, struct ledger *l)
         return state_boot_read(s->options.state_dir, &boot) == 0 && boot == l->boot && ledger_is_detached(l);
 }
 
-/* -ESTALE: there is nothing to resume. */
+/* Takes over the shared memory state from the holder. Returns 0 or a negative errno; -ESTALE means that there
+ * is nothing to resume. */
 static int take_ledger(struct supervisor *s, const struct record *r)
 {
         int error = holder_runs(r) ? holder_open(r, HOLDER_LEDGER_FD, O_RDWR, &s->ledger_fd) : -ESTALE;
 
-        if (error) /* an exited process has no descriptors */
+        if (error) /* A process that has exited has no descriptors. */
                 return error == -ENOENT ? -ESTALE : error;
         error = ledger_map(s->ledger_fd, &s->ledger);
         if (error || is_current(s, s->ledger))
@@ -227,7 +232,8 @@ static int take_resources(struct supervisor *s, const struct record *r)
         return error;
 }
 
-/* This start counts as a new incarnation, whose first core stops the other resources (rule 13). */
+/* Kills the processes that the detached node left running. This start counts as a new incarnation, whose
+ * first haven-core stops the other resources (rule 13). */
 static void discard(const struct record *r)
 {
         log_warning(

@@ -23,8 +23,9 @@
 /* Set when the new program has failed and executes the old one. */
 #define HANDOVER_FAILED "HAVEN_TAKE_OVER_FAILED"
 #define HANDOVER_WORDS  512
-/* The old haven-core is killed if it does not exit within this time. The lease is running out in the
- * meantime, and the new haven-core adopts the resources either way. */
+/* The old haven-core is killed if it does not exit within this time. The time is short because nothing renews
+ * the lease meanwhile. Killing it does no harm, because the new haven-core adopts the resources either
+ * way. */
 #define HANDOVER_PATIENCE span_ms(200)
 
 /* The descriptors that are passed to the new program; -1 stands for one that is not open. Any new descriptor
@@ -215,8 +216,9 @@ void handover_resume(struct supervisor *s)
         }
         text_copy(oom, sizeof(oom), s->oom_adjust);
         privileges_take(s);
-        /* privileges_take() has read the value that the previous supervisor set, so restore the original
-         * one. */
+        /* privileges_take() has saved the current oom_score_adj as the original value, but the previous
+         * supervisor had already changed it. Put back the true original, which that supervisor has passed
+         * on. */
         text_copy(s->oom_adjust, sizeof(s->oom_adjust), oom);
         if (s->former != -1)
                 close(s->former);

@@ -1,11 +1,14 @@
-/* holder.h - haven-detached, the process that keeps two of the supervisor's descriptors open while the node is detached. */
+/* The interface between the supervisor and haven-detached, the process that keeps two of the supervisor's
+ * descriptors open while the node is detached (detach.c). */
 #pragma once
 
 #define HOLDER_PROGRAM "haven-detached"
 
 enum {
         HOLDER_LEDGER_FD = 3,
-        HOLDER_LIFE_FD, /* the write end of the pipe whose end of file makes each haven-guard end its command */
-        HOLDER_READY_FD, /* it writes one byte here when it runs */
+        /* The write end of the pipe to the haven-guard processes. At end of file, each guard terminates its
+         * command. */
+        HOLDER_LIFE_FD,
+        HOLDER_READY_FD, /* haven-detached writes one byte here once it is running */
         HOLDER_FDS_END
 };

@@ -1,4 +1,5 @@
-/* haven-detached (holder.h). The next havend opens the descriptors through /proc and then kills this process. */
+/* The program haven-detached (holder.h). The next havend opens this process's descriptors through /proc, and
+ * then kills the process. */
 #include "supervisor/holder.h"
 
 #include <errno.h>
@@ -29,7 +30,8 @@ int main(int argc, char **argv)
         sigemptyset(&term);
         sigaddset(&term, SIGTERM);
         sigwait(&term, &number);
-        /* At a shutdown, the commands have received SIGTERM too. Their guards would kill them if the pipe were closed. */
+        /* At a system shutdown, the guarded commands have received SIGTERM too. Wait until all guards have
+         * exited, because they would kill their commands if the pipe were closed. */
         while (poll(&guards, 1, -1) == -1 && errno == EINTR)
                 ;
         return EXIT_SUCCESS;

@@ -18,9 +18,9 @@
 /* Interval for retrying an address that could not be removed, and for checking on a release that haven-core
  * is still carrying out. */
 #define LOOK_AGAIN span_s(1)
-/* haven-core counts as hung if it is STANDSTILL late for its planned wakeup. Even a busy machine delays a
- * real-time process far less. A haven-core that has just started gets CORE_BEGINS, because it must read its
- * files first. */
+/* haven-core counts as hung if it has not woken up STANDSTILL after the time that it planned. Even a busy
+ * machine delays a real-time process far less. A haven-core that has just started has no planned time yet,
+ * and is allowed CORE_BEGINS, because it must read its files first. */
 #define STANDSTILL  span_s(1)
 #define CORE_BEGINS span_s(10)
 /* How long the restart of haven-core waits for killed processes that do not exit, for example because they
@@ -90,8 +90,9 @@ bool release_wanted(const struct supervisor *s)
 }
 
 /* Returns whether haven-core hangs. haven-core wakes for each heartbeat, and records its next wakeup time in
- * shared memory. It must be seen late on two occasions, because the supervisor may have been paused together
- * with it. */
+ * shared memory. It hangs if that time is STANDSTILL in the past, and the supervisor has also seen the same
+ * value for that long. The second condition is needed because both processes may have been paused together,
+ * for example with their virtual machine. */
 static bool core_stands_still(struct supervisor *s, instant now)
 {
         instant due = {atomic_load(&s->ledger->turn_due_us)};
@@ -176,8 +177,9 @@ void release_watch(struct supervisor *s, instant now)
 
 void release_gate(struct supervisor *s)
 {
-        /* The filter must keep blocking an address that has not been removed. This applies to this havend's
-         * addresses, and to those of an earlier havend if this one never finished starting. */
+        /* Keep the filter if an address may still be in the kernel, because the filter must go on blocking
+         * it. That is the case if one of this havend's addresses has not been removed. It is also the case if
+         * this havend never finished starting, because an earlier havend may have left addresses behind. */
         if (!s->ready_once || addresses_left(s->ledger) > 0)
                 return;
         int error = gate_sweep(text_id(s->options.run_dir));
@@ -199,8 +201,8 @@ static bool is_core_or_guard(int pid)
 /* Kills the supervisor's children, except database servers, and returns their number.
  *
  * As process 1 of a container, the supervisor inherits every orphan, including those of unrelated programs.
- * It then kills only haven-core and the haven-guard processes, whose commands end with them. Such a container
- * often has no cgroup to kill. */
+ * It then kills only haven-core and the haven-guard processes, whose commands end with them. These must be
+ * killed here, because such a container often has no cgroup through which they could be killed. */
 static unsigned children_kill(const struct supervisor *s)
 {
         char path[64];

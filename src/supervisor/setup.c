@@ -50,14 +50,16 @@ void privileges_take(struct supervisor *s)
         protection_log(&protections);
 }
 
-/* Added to the clock for a new boot count. A lost count that was recently initialized from the clock may be
- * slightly ahead of it. */
+/* Seconds that are added to the wall clock time to form a new boot count. The lost count may itself have been
+ * initialized from the clock recently and incremented since, and the new count must be higher. */
 #define BOOT_AHEAD 60
 
-/* Creates a new boot count after the old one was lost. The age of the state file is then unknown, so the file
- * is renamed and the node starts without state. The new count is based on the clock, like that of `haven
- * init`, so that no peer remembers a higher one (docs/rules.md, rule 6). Returns 0 if the count cannot be
- * written. */
+/* Creates and returns a new boot count after the old one was lost. Returns 0 if the count cannot be
+ * written.
+ *
+ * Without the old count, there is no way to know whether the state file is current, so the file is renamed
+ * and the node starts without state. The new count is based on the clock, like that of `haven init`, so that
+ * it is higher than any that a peer remembers (docs/rules.md, rule 6). */
 static uint64_t boot_anew(const char *state_dir)
 {
         char path[PATH_SIZE], aside[PATH_SIZE + 8];
@@ -148,7 +150,8 @@ static void warn_of_others(const char *state_dir)
                         state_dir, state_dir, state_dir);
 }
 
-/* Locks the state directory. Two havend instances with the same state could make contradictory promises. */
+/* Locks the state directory. Two havend instances that shared one state could cast contradictory votes as the
+ * same node. */
 static int state_take(struct supervisor *s)
 {
         int fd = state_lock(s->options.state_dir);

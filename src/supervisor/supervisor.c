@@ -30,8 +30,8 @@ static void timers_set(const struct supervisor *s, instant now)
         if (s->clearing)
                 due = instant_min(due, instant_add(now, CLEAR_LOOK));
         timer_set(s->timer, due);
-        /* This may overwrite a later time that haven-core has just set. The supervisor then wakes early and
-         * finds the lease renewed. */
+        /* haven-core sets this timer too, and this call may overwrite a later time that it has just set. That
+         * is harmless: the supervisor then wakes early and finds the lease renewed. */
         timer_set(s->lease, s->lease_due);
 }
 
@@ -82,7 +82,9 @@ static void turn(struct supervisor *s)
                 return;
         }
         if (fds[TIMER].revents && read(s->timer, &count, sizeof(count)) == -1)
-                count = 0; /* The timer has been set again in the meantime. */
+                /* The timer was set again after it fired, so there is nothing to read. That is not an
+                 * error. */
+                count = 0;
         if (fds[LEASE].revents && read(s->lease, &count, sizeof(count)) == -1)
                 count = 0;
         if (fds[WATCH].revents && read(s->watch, &count, sizeof(count)) == -1)
@@ -101,7 +103,9 @@ static void turn(struct supervisor *s)
         if (s->handing_over && s->core && instant_reached(now, s->handover_until)) {
                 kill(s->core, SIGKILL);
                 s->handover_until =
-                        /* Do not spin: the process needs a CPU to exit, and there may be only one. */
+                        /* The signal is sent only once. Leaving the deadline in the past would make this loop
+                         * spin, and on a machine with one CPU the killed process could then never run to
+                         * exit. */
                         INSTANT_NEVER;
         }
         if (s->stopping && !s->done && instant_reached(now, s->stop_until))

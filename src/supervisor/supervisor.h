@@ -41,11 +41,11 @@ struct supervisor {
         unsigned quick_deaths; /* consecutive haven-core processes that exited within CORE_SETTLED */
         instant restart_at;    /* when to start haven-core; INSTANT_NEVER if no start is planned */
         bool core_ready;       /* the current haven-core has sent SAY_READY */
-        /* Some haven-core has sent SAY_READY. */
+        /* Some haven-core has sent SAY_READY, so havend has completed its startup. */
         bool ready_once;
         bool core_said_stopped;
         bool core_said_detached;
-        bool detached; /* the groups stay when this process exits */
+        bool detached; /* the groups keep running when this process exits */
 
         bool handing_over;      /* haven-core was told to exit for `haven restart` */
         instant handover_until; /* when to kill it if it has not exited */
@@ -100,10 +100,11 @@ bool handover_found(void);
 void handover_resume(struct supervisor *s);
 
 /* detach.c */
-/* Prepares an exit that leaves the groups running. No core may run. False: it failed, and the reason is logged. */
+/* Prepares an exit that leaves the groups running. haven-core must not be running. On failure, logs the
+ * reason and returns false. */
 bool detach_leave(struct supervisor *s);
-/* At the start: if the node is detached, takes over its ledger, pipe and cgroup; otherwise leaves s->ledger NULL. 0, or an exit
- * status, the reason logged. */
+/* Called at startup. If the node is detached, takes over its shared memory state, the pipe to the guards and
+ * the cgroup; otherwise leaves s->ledger NULL. Returns 0, or logs the reason and returns an exit status. */
 int detach_resume(struct supervisor *s);
 
 /* release.c: enforcing the lease (level 2 in docs/safety.md, "Fencing") */
@@ -115,11 +116,12 @@ bool release_wanted(const struct supervisor *s);
 /* Releases everything immediately: kills haven-core and all other descendants except database servers, and
  * removes the addresses. `why` is logged. */
 void release_everything(struct supervisor *s, const char *why);
-/* While `clearing` is set, kills the processes that the supervisor has inherited as children, and clears the
- * flag when none is left or the time is up. */
+/* Continues a forced release, and is called while `clearing` is set. Kills the supervisor's children,
+ * including orphans that it has inherited. Clears `clearing` when no process is left or `clear_until` has
+ * passed. */
 void release_clear(struct supervisor *s, instant now);
 
-/* Removes the eBPF lease filter at shutdown, unless an address is still configured. */
+/* Removes the eBPF lease filter at shutdown, unless an address may still be configured. */
 void release_gate(struct supervisor *s);
 
 /* watchdog.c: the watchdog (level 4 in docs/safety.md, "Fencing") */
@@ -130,10 +132,11 @@ void watchdog_turn(struct supervisor *s, instant now);
 instant watchdog_due(const struct supervisor *s);
 /* Takes over an armed watchdog after `haven restart`, and makes a keepalive due immediately. */
 void watchdog_resume(struct supervisor *s, instant now);
-/* Disarms the watchdog at shutdown, unless an exclusive resource is still held or a reset has been
- * requested. */
+/* Disarms the watchdog at shutdown. The watchdog stays armed if a reset has been requested, or if the node is
+ * not detached and still holds an exclusive resource. */
 void watchdog_end(struct supervisor *s);
-/* On a detached node, nobody counts on it: disarms it until the next core wants it again. */
+/* Disarms the watchdog until the next haven-core requests it again. No other node relies on the watchdog of a
+ * detached node. */
 void watchdog_suspend(struct supervisor *s);
 
 /* daemon.c: reporting the startup */
@@ -162,5 +165,6 @@ void privileges_take(struct supervisor *s);
  * negative errno. */
 int signals_open(struct supervisor *s);
 /* Takes the locks, increments the boot count, and creates the shared memory, the descriptors and the cgroup.
- * Returns 0, or an exit status after logging the reason. */
+ * A detached node instead keeps its boot count, its shared memory and the processes of its cgroup
+ * (detach_resume()). Returns 0, or an exit status after logging the reason. */
 int supervisor_setup(struct supervisor *s);

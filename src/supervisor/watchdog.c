@@ -3,10 +3,13 @@
  * "Fencing".
  *
  * Keepalives are sent only while the lease is valid or no exclusive resource is held (docs/rules.md, rule
- * 31). Otherwise, the other nodes rely on a reset within twice the timeout; the death of havend causes one
- * more keepalive (main/watchdog.h). Opening the device also counts as a keepalive, so it is opened only after
- * the first haven-core has stopped everything that an earlier havend may have left. The watchdog is disarmed
- * only at a clean shutdown. */
+ * 31). Once they stop, the other nodes rely on this machine being reset within twice the watchdog's timeout.
+ * The factor of two is needed because the kernel sends one more keepalive if havend dies
+ * (main/watchdog.h).
+ *
+ * Opening the device also counts as a keepalive. It is therefore opened only after the first haven-core has
+ * stopped everything that an earlier havend may have left. The watchdog is disarmed only at a clean shutdown
+ * and for `haven detach`. */
 #include "supervisor/supervisor.h"
 
 #include "base/duration.h"
@@ -193,9 +196,12 @@ void watchdog_resume(struct supervisor *s, instant now)
                 return;
         enum watchdog_closing closing = look_up(s->watchdog, &info);
         s->ledger->watchdog_disarms = closing != WATCHDOG_GOES_ON;
-        if (closing == WATCHDOG_DISARMED) /* The previous release may not have detected this. */
+        /* The supervisor of the previous release may not have detected that closing the device disarms it. */
+        if (closing == WATCHDOG_DISARMED)
                 atomic_store(&s->ledger->watchdog_state, LEDGER_WATCHDOG_LOOSE);
-        s->watchdog_fed = instant_sub(now, feed_interval(s)); /* An estimate; the actual time is unknown. */
+        /* The time of the previous supervisor's last keepalive is unknown, so assume that it was one interval
+         * ago. */
+        s->watchdog_fed = instant_sub(now, feed_interval(s));
         s->watchdog_due = now;
 }
 
@@ -209,8 +215,10 @@ static void feed(struct supervisor *s, instant now)
         s->watchdog_fed = now;
         s->watchdog_due = instant_add(now, feed_interval(s));
         s->watchdog_hungry = false;
-        /* The supervisor may have been paused between the check of the lease and the keepalive. The keepalive
-         * was then not allowed, so reset the machine at the time when the watchdog would have done so. */
+        /* Check again that the keepalive was allowed. The supervisor may have been paused between the
+         * caller's check and the keepalive, and the lease may have expired meanwhile. The keepalive has then
+         * wrongly postponed the reset, so schedule a reset for the time at which the watchdog would have
+         * fired without it. */
         if (!may_feed(s, instant_now()))
                 s->reset_at = instant_min(s->reset_at, bites);
 }
@@ -228,12 +236,12 @@ static void hunger(struct supervisor *s, instant now)
                                 : "this node's permission to run groups (lease) expired before all resources were stopped",
                         duration_readable(span_ms(span_to_ms(span_between(now, bites))), left));
         s->watchdog_hungry = true;
-        /* Poll, to resume the keepalives when everything is released. */
+        /* Check again soon, so that the keepalives resume if everything is released in time. */
         s->watchdog_due = instant_add(now, span_ms(100));
 }
 
-/* Returns whether havend runs in the host's PID namespace. A container must not reset its host through SysRq,
- * so only the watchdog can do that there. */
+/* Returns whether havend runs in the host's PID namespace. Only then may it reset the machine through SysRq.
+ * In a container, SysRq would reset the whole host, so the reset is left to the watchdog. */
 static bool own_machine(void)
 {
         char name[64];

@@ -266,7 +266,9 @@ void address_free(struct address *a)
         assert(!a->freed);
         for (at = &a->takeover->first; *at != a; at = &(*at)->next)
                 assert(*at);
-        *at = a->next; /* Keep a->next, because a loop might be at this element. */
+        /* Unlink the address, but leave a->next intact. A caller might be iterating over the list and
+         * currently be at this element. */
+        *at = a->next;
         a->freed = true;
         share_leave(a);
         locals_remove(&a->takeover->floating, locals_find(&a->takeover->floating, &a->ip, NULL));
@@ -331,9 +333,10 @@ static int remove_it(struct address *a)
         return gone ? 0 : r;
 }
 
-/* Addresses that are released within TELL_APART share a budget of TELL_MOST for resetting connections, which
- * is enough for a few thousand. No address may use more than a quarter of the remaining lease, because the
- * loop must be free to renew the lease in time. */
+/* The time limits for resetting TCP connections before an address is released. All addresses that are
+ * released within one period of TELL_APART share a total of TELL_MOST, which is enough for a few thousand
+ * connections. In addition, one address may use at most a quarter of the time that is left on its lease,
+ * because the event loop must be free to renew the lease in time. */
 #define TELL_MOST  span_ms(20)
 #define TELL_APART span_ms(200)
 
@@ -361,13 +364,15 @@ int address_release(struct address *a)
 
         tell_clients(a);
         a->probe_early = a->taking = false;
-        a->lease_end = INSTANT_LONG_AGO; /* No late event may announce or restore the address. */
+        /* Mark the lease as expired, so that no late event announces or restores the address. */
+        a->lease_end = INSTANT_LONG_AGO;
         routes_remove(a);
         if (a->ifindex)
                 r = remove_it(a);
         become_quiet(a);
         if (r < 0) {
-                takeover_gate_guard(a->takeover, &a->ip, a->prefix, false); /* Block the address instead. */
+                /* The address could not be removed, so block its traffic in the lease filter instead. */
+                takeover_gate_guard(a->takeover, &a->ip, a->prefix, false);
                 return r;
         }
         interfaces_note(&a->takeover->interfaces, &local, false);

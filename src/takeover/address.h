@@ -22,10 +22,12 @@
  * followed by other neighbors that the kernel knows. */
 #define ASK_MAX 9
 
-#define RESTORE_LIMIT 5 /* See restore.c. */
+/* How often an address that other software removes is restored within a minute (restore.c). */
+#define RESTORE_LIMIT 5
 
-/* An address is defended at most once in this interval, so that two hosts that both keep it do not flood the
- * network (RFC 5227 2.4 (c)). */
+/* The minimum interval at which an address is defended, that is, announced again because another host claims
+ * it. The limit keeps two hosts that both insist on the address from flooding the network (RFC 5227 2.4
+ * (c)). */
 #define DEFEND_INTERVAL_S 10
 
 #define ADDRESS_TEXT 240
@@ -40,16 +42,21 @@ enum due {
         DUE_ASK,      /* Send the first verification request, right after the first announcement. */
         DUE_ALARM,    /* Report that the address is still not verified. */
         DUE_RESTORE,  /* Restore the address after a pause, because it was removed repeatedly. */
-        DUE_OWN,      /* Move the address behind the node's own, after a pause since the last move. */
-        DUE_ROUTES,   /* Report the result of adding the routes. */
-        DUE_REFRESH,  /* Renew the kernel's lifetime of the address, half of which has passed. */
-        DUE_CUT_OFF,  /* Report the result of the survey. */
+        /* Add the address again so that it comes after the node's own address on the interface (own.c). This
+         * was deferred because the last such reordering was too recent. */
+        DUE_OWN,
+        DUE_ROUTES,  /* Report the result of adding the routes. */
+        DUE_REFRESH, /* Renew the kernel's lifetime of the address, half of which has passed. */
+        /* Report that the node has become cut off from the address's clients, or no longer is (survey.c). */
+        DUE_CUT_OFF,
         DUE_COUNT,
 };
 
 /* The state of the periodic duplicate address check (conflict.c). */
 struct conflict {
-        bool asked;      /* A request was sent in the current round of the survey. */
+        /* A request for the address was sent in the current round of the periodic network checks
+         * (survey.c). */
+        bool asked;
         unsigned rounds; /* The number of consecutive rounds in which another host replied. */
         struct mac mac;  /* The MAC address of that host. */
         instant seen_at, due;
@@ -103,18 +110,24 @@ struct address {
         instant lease_end;
         instant half_at;    /* When half of the lifetime that was given to the kernel has passed. */
         instant kernel_end; /* Until when the kernel is certain to keep the address. */
-        bool has_turn;      /* DUE_REFRESH is set to the time slot for the lifetime update. */
-        bool lapsed;        /* Set by address_lapse(). */
+        /* A time slot has been reserved for the next lifetime update, and DUE_REFRESH is set to that slot
+         * (lease.c). */
+        bool has_turn;
+        /* The lease expired before the address was released, so no later lease applies to it
+         * (address_lapse()). */
+        bool lapsed;
 
         bool taking;    /* address_take() was called, but the address is not held yet. */
         bool take_asks; /* A duplicate address probe must precede adding the address. */
         bool foreign;   /* The last attempt found another host, so the next one always probes. */
 
         unsigned probes_sent;
-        bool probe_early;    /* The probe precedes address_take(), so its result is stored, not reported. */
-        instant probe_until; /* From this time on, a conflicting reply is final. */
-        instant probed_at;   /* When an early probe finished; INSTANT_LONG_AGO if there is no result. */
-        int probe_error;     /* The error of the last request of this probe that could not be sent, or 0. */
+        bool probe_early; /* The probe precedes address_take(), so its result is stored, not reported. */
+        /* Until this time, a reply from another host only restarts the probe. From then on, the address is
+         * refused. */
+        instant probe_until;
+        instant probed_at; /* When an early probe finished; INSTANT_LONG_AGO if there is no result. */
+        int probe_error;   /* The error of the last request of this probe that could not be sent, or 0. */
 
         instant announce_start;
         unsigned announce_step;
@@ -128,11 +141,14 @@ struct address {
         instant verified_at; /* When the verification was last confirmed. */
 
         struct address_role role;
-        /* As of the last round of the survey; NULL if the address is not surveyed. */
+        /* The state of the periodic network checks for the address's interface, as of their last round. NULL
+         * if this address is not checked. */
         struct segment *segment;
-        struct neighbor *gateway; /* As of the last round of the survey; NULL if there is none. */
-        bool awaits_neighbor;     /* A required neighbor has stopped replying. */
-        bool cut_off;             /* The value last reported to `on_cut_off`. */
+        /* The address's gateway, as of the last round of the periodic network checks; NULL if there is
+         * none. */
+        struct neighbor *gateway;
+        bool awaits_neighbor; /* A required neighbor has stopped replying. */
+        bool cut_off;         /* The value last reported to `on_cut_off`. */
         address_cut_off_fn *on_cut_off;
         bool skip_probe;
         struct conflict conflict;
@@ -140,9 +156,12 @@ struct address {
         /* A ring buffer of the times at which other software removed the address. */
         instant removed_at[RESTORE_LIMIT];
         unsigned removals;
-        instant burst_at; /* The last removal that was counted. */
-        bool promotes;    /* The interface has promote_secondaries enabled (place.c). */
-        instant moved_at; /* When the address was last moved behind the node's own (own.c). */
+        /* The time of the last removal that was counted in `removals`. Further removals shortly afterward are
+         * not counted. */
+        instant burst_at;
+        bool promotes; /* The interface has promote_secondaries enabled (place.c). */
+        /* When the address was last added again so that it comes after the node's own address (own.c). */
+        instant moved_at;
         instant defended_at;
 };
 
@@ -179,15 +198,20 @@ struct takeover {
         struct neighbours neighbours[2]; /* For IPv4 and IPv6. */
         instant write_at;                /* The last assigned time slot for a lifetime update (lease.c). */
         uint8_t part;                    /* A wrapping counter that spreads out lifetime updates (lease.c). */
-        instant began;                   /* The creation time; all data in `interfaces` is more recent. */
+        /* When this struct was created. Everything in `interfaces` was read from the kernel after this
+         * time. */
+        instant began;
         struct share *share;
         struct survey survey;
         char aged_text[ADDRESS_TEXT + 40]; /* The buffer for the result of verify_text(). */
         struct local_address *own;         /* A cache of the node's own addresses (own.c). */
         size_t own_count;
-        uint64_t own_seen;     /* `interfaces.own_changes` + 1 when `own` was filled; 0 if invalid. */
+        /* The value of `interfaces.own_changes` + 1 at the time when `own` was filled. 0 means that the cache
+         * is invalid. */
+        uint64_t own_seen;
         instant telling_since; /* When the current batch of connection resets began. */
-        instant lease_end;     /* The expiry of the node's lease; an address can have a later one. */
+        /* The expiry of the node's lease. The `lease_end` of an individual address can be later. */
+        instant lease_end;
 };
 
 /* Defined in address.c. */
@@ -228,9 +252,10 @@ void take_wait(struct address *a, instant now, const char *why);
 
 /* Defined in share.c. */
 int share_new(uv_loop_t *loop, struct share **ret_share);
-/* Accepts NULL. */
+/* Frees `s`, which may be NULL. */
 void share_free(struct share *s);
-/* Calls address_work(), immediately if the time budget allows and otherwise from a queue. */
+/* Runs the due tasks of the address through address_work(). If the addresses have used up their time slice in
+ * this loop iteration, the address is queued and its tasks run later. */
 void share_work(struct address *a, bool urgent);
 void share_leave(struct address *a);
 
@@ -241,14 +266,14 @@ void gate_keep(struct takeover *t);
 /* Adds the address to the kernel or renews its lifetime there, together with its routes (lease.c). Returns 0
  * or a negative errno. */
 int lease_write(struct address *a, instant now);
-/* Works like lease_write(), for an address that an earlier haven-core has left. If there are many, the update
- * can be deferred. */
+/* Works like lease_write(), for an address that an earlier haven-core has left in the kernel. If many
+ * addresses are being adopted, the update of the lifetime can be deferred. */
 int lease_adopt(struct address *a, instant now);
 /* Makes the next lease renewal rewrite all lifetimes, because the lease filter no longer protects the
  * addresses. */
 void lease_shorten(struct takeover *t);
 void lease_refresh(struct address *a, instant now);
-/* The address had no lifetime, and has a lease again. */
+/* Sets a finite lifetime on an address that had none and is subject to a lease again. */
 void lease_limit(struct address *a, instant now);
 bool lease_over(const struct address *a, instant now);
 
@@ -271,7 +296,8 @@ void own_forget(struct takeover *t);
 bool own_brings_route(const struct address *a);
 /* Returns true if the address is in a network of the node's own addresses on its interface. */
 bool own_covers(const struct address *a);
-/* Moves the virtual IP behind the node's own address on the interface, if necessary. */
+/* Reorders the addresses of the interface, if necessary, so that the node's own address comes before the
+ * virtual IP and is used as the source of outgoing connections. */
 void own_first(struct address *a);
 
 /* Defined in announce.c. */
@@ -309,7 +335,8 @@ void conflict_ask(struct address *a, instant now);
 void conflict_evaluate(struct address *a, instant now);
 /* Records a conflict that the probe before a failover has found. */
 void conflict_confirm(struct address *a, struct mac mac, instant now);
-/* Returns true if the claim is only a known host's reply to the periodic check. */
+/* Returns true if `heard` is merely another reply to the periodic duplicate address check, from a host whose
+ * conflict has already been recorded. Such a reply needs no new announcement. */
 bool conflict_is_repeated(const struct address *a, const struct heard *heard);
 /* Describes a confirmed conflict. Leaves `text` unchanged if there is none. */
 void conflict_describe(const struct address *a, char text[static SURVEY_TEXT]);

@@ -4,8 +4,8 @@
 #include "takeover/address.h"
 #include "takeover/schedule.h"
 
-/* The retry interval while the lease is expired. Nothing is announced then, because the address is about to
- * be released or to expire in the kernel. */
+/* How often to check whether announcements can resume while the node's lease is expired. Nothing is announced
+ * without a lease, because the address is about to be released or to expire in the kernel. */
 #define MUTE_MS 100
 
 void announce_begin(struct address *a, instant now, bool silent)
@@ -14,7 +14,8 @@ void announce_begin(struct address *a, instant now, bool silent)
         a->announce_step = 0;
         a->silent = silent;
         if (!a->wire || !a->carrier) {
-                /* No neighbor can receive it; announcing restarts when the carrier returns. */
+                /* The interface has no neighbors or no carrier, so an announcement would reach nobody.
+                 * Announcing restarts when the carrier returns. */
                 announce_stop(a);
                 return;
         }

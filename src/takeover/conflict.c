@@ -10,7 +10,9 @@
 
 #define CHECK_INTERVAL_S  20
 #define CHECKS_PER_SECOND 24 /* With many addresses, the interval grows to keep this rate. */
-#define ROUNDS_TO_CONFIRM 3  /* A node's view of the active node can lag during a move. */
+/* A conflict is reported only if it is seen in this many consecutive rounds. While a group moves, this node
+ * can briefly be wrong about which node is active, and so mistake that node's reply for a conflict. */
+#define ROUNDS_TO_CONFIRM 3
 #define RESULT_MAX_AGE    span_s(50)
 
 void address_skip_probe(struct address *a, bool skip)
@@ -38,8 +40,9 @@ void conflict_ask(struct address *a, instant now)
         if (a->skip_probe || !a->segment || !a->carrier || holder == HOLDER_UNKNOWN ||
             address_is_held(a) != (holder == HOLDER_SELF) || !instant_reached(now, c->due))
                 return;
-        /* A standby node must not send a request without a source address. It would look like a competing
-         * probe, and delay a node that is about to add the address. */
+        /* Only the active node may send the request without a source address. To other hosts, such a request
+         * looks like a duplicate address probe. If a standby node sent one, it could delay a node that is
+         * about to add the address. */
         c->asked = (holder != HOLDER_PEER || segment_add(a->segment, &a->role.peer, false)) &&
                    segment_add(a->segment, &a->ip, holder == HOLDER_SELF);
 }

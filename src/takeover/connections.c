@@ -17,7 +17,8 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#define REPLY_SIZE 16384 /* Some hundred connections; the deadline is checked after each batch. */
+/* The buffer size for one batch of about a hundred connections. The deadline is checked after each batch. */
+#define REPLY_SIZE 16384
 #define STATES                                                                                               \
         (1u << TCP_ESTABLISHED | 1u << TCP_SYN_SENT | 1u << TCP_FIN_WAIT1 | 1u << TCP_FIN_WAIT2 |            \
          1u << TCP_CLOSE_WAIT | 1u << TCP_LAST_ACK | 1u << TCP_CLOSING)
@@ -53,8 +54,9 @@ static struct inet_diag_req_v2 *put_request(struct nlmsghdr *message, uint16_t t
         return r;
 }
 
-/* Adds the filter "src host ADDRESS" as inet_diag bytecode. A socket that does not match jumps past the end
- * of the program. The address follows the condition. */
+/* Adds a filter, in inet_diag bytecode, that selects the sockets whose local address is `local`. The program
+ * is a single instruction, followed by its condition and then by the address. A socket that does not match is
+ * rejected by a jump past the end of the program. */
 static void put_filter(struct nlmsghdr *message, const struct ip *local)
 {
         const size_t at = sizeof(struct inet_diag_bc_op) + sizeof(struct inet_diag_hostcond);
@@ -140,7 +142,8 @@ int connections_close(const struct ip *local, instant until)
         return s.error ? s.error : s.closed;
 }
 
-/* The test asks the kernel to close a connection that cannot exist. */
+/* Asks the kernel to close a connection that cannot exist. The error ENOENT shows that the kernel supports
+ * the operation. */
 int connections_probe(void)
 {
         _Alignas(struct nlmsghdr) char buffer[REPLY_SIZE];

@@ -15,11 +15,13 @@
 /* The packet limit for ears_hear(). It covers the socket buffer, which holds the replies for thousands of
  * addresses. */
 #define PACKETS_MOST 8192
-/* Addresses that end in the same three bytes share a multicast group, and a socket can join a group only
- * once. Several sockets are therefore needed. */
+/* The number of sockets that hold multicast group memberships. Addresses that end in the same three bytes
+ * share a solicited-node group, and a socket can join a group only once, so each such address needs a
+ * different socket. */
 #define ASKERS_SOCKETS 4
-/* The limit on group memberships for early probes. Many memberships slow down adding addresses, because Linux
- * then compares all groups with all those that were left in the last seconds. */
+/* The maximum number of multicast groups that early probes may join. Many memberships would slow down adding
+ * the addresses, because Linux then compares every group with every group that was left in the last few
+ * seconds. */
 #define ASKERS_EARLY 32
 #define BUCKET_BITS  8
 #define BUCKETS      (1U << BUCKET_BITS)
@@ -33,14 +35,16 @@ struct ears {
         int askers[ASKERS_SOCKETS]; /* These sockets only hold group memberships, and receive nothing. */
         size_t askers_count, joined;
         struct ear *bucket[BUCKETS]; /* Hashed by address, because a packet concerns at most two addresses. */
-        struct ear *cursor;          /* The next subscription to be notified. */
+        /* While a packet is being dispatched, the subscription whose turn is next. ears_leave() advances this
+         * pointer if it removes that subscription. */
+        struct ear *cursor;
         bool telling;
         size_t count;
         size_t attentive, asking; /* How many subscriptions are not WIRE_DEAF, and how many are WIRE_ALL. */
         uint32_t lowest, highest; /* The range of filter_number() over all addresses ever subscribed. */
 };
 
-/* Uses Fibonacci hashing (Knuth 6.4), which spreads consecutive addresses well. */
+/* Returns the hash bucket of an address. Fibonacci hashing (Knuth 6.4) spreads consecutive addresses well. */
 static struct ear **bucket_of(struct ears *ears, const struct ip *ip)
 {
         return &ears->bucket[filter_number(ip) * 2654435769U >> (32 - BUCKET_BITS)];
@@ -115,7 +119,9 @@ void ears_hear(struct ears *ears)
 static void on_readable(uv_poll_t *poll, int status, int events)
 {
         hear(poll->data, PACKETS_PER_TURN);
-        poll_go_on(poll, status, UV_READABLE, on_readable); /* watch.c reports a downed interface. */
+        /* Keep polling after a socket error. The error means that the interface went down, which watch.c
+         * reports. */
+        poll_go_on(poll, status, UV_READABLE, on_readable);
 }
 
 static void on_closed(uv_handle_t *handle)
@@ -203,8 +209,8 @@ static bool be_among_askers(const struct ear *e, int fd, int option)
         return setsockopt(fd, IPPROTO_IPV6, option, &request, sizeof(request)) == 0;
 }
 
-/* Errors are ignored. The owner's reply goes to all nodes and still arrives; only a competing probe would be
- * missed. */
+/* A failure to join the group is ignored. A host that already has the address sends its reply to all nodes,
+ * so that reply still arrives. Only a simultaneous probe by another host would be missed. */
 void ears_join_askers(struct ear *e, bool early)
 {
         struct ears *ears = e->ears;

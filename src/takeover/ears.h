@@ -30,9 +30,13 @@ struct ear {
 int ears_join(uv_loop_t *loop, struct ears **all, unsigned ifindex, struct ear *e);
 void ears_leave(struct ear *e);
 void ears_listen(struct ear *e, enum wire_attention attention);
-/* For IPv6, joins the solicited-node multicast group of the address until its attention changes. The node
- * then receives the probes of another host for the same address (RFC 4862 5.4.2). Only a limited number of
- * `early` probes join, because one address of a group is enough for one of two nodes to yield. */
+/* For IPv6, joins the solicited-node multicast group of the address, so that this node receives the probes of
+ * another host that wants the same address (RFC 4862 5.4.2). The membership ends when ears_listen() changes
+ * the subscription's attention.
+ *
+ * `early` means that the probe runs in advance of a start. Only a limited number of early probes join their
+ * groups. That is sufficient, because if two nodes compete for a resource group, a conflict on one of its
+ * addresses makes one node back off. */
 void ears_join_askers(struct ear *e, bool early);
 /* Processes the packets that have already arrived. */
 void ears_hear(struct ears *ears);

@@ -7,7 +7,8 @@
 /* The maximum number of addresses that a filter matches individually. */
 #define FILTER_MOST 32
 
-/* A set of addresses, identified by their last four bytes. A false match costs only a wakeup. */
+/* A set of addresses, identified by their last four bytes. If an unrelated address matches, the only cost is
+ * that haven-core wakes up unnecessarily. */
 struct filter_set {
         size_t count; /* Above FILTER_MOST, the set is the range from `lowest` to `highest`. */
         uint32_t one[FILTER_MOST];

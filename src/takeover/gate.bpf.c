@@ -30,8 +30,8 @@
 #include <bpf/bpf_helpers.h>
 
 #define VLAN_TAGS_MAX 2
-/* RFC 8200 4.1 names six types of extension header, and all but one may occur only once. Linux itself sets no
- * limit below eight. */
+/* The maximum number of IPv6 extension headers that the filter skips. RFC 8200 4.1 names six types of
+ * extension header, and all but one may occur only once. Linux itself accepts at least eight headers. */
 #define EXTENSIONS_MAX 6
 /* Enough for the link header, tags, IPv6 with extensions, and neighbor discovery. */
 #define HEADERS_MAX 256
@@ -62,9 +62,10 @@ enum way { IN, OUT };
  * neighbor discovery (DISCOVERY). */
 enum matter { TRAFFIC, DISCOVERY };
 
-/* Reads `size` bytes at `offset` from the network header. Some drivers put only the link header in the
- * packet's linear part, and relative reads cannot reach beyond that, so the headers are pulled in if
- * necessary. If the packet is still too short, the kernel would reject it anyway. */
+/* Reads `size` bytes at `offset` from the start of the network header. Returns false if the packet is too
+ * short; the kernel would reject such a packet anyway. bpf_skb_load_bytes_relative() can read only the
+ * packet's linear part, and some drivers put only the link header there. If the read fails, the headers are
+ * therefore pulled into the linear part and the read is repeated. */
 static __noinline bool read_at(struct __sk_buff *skb, __u32 offset, void *to, __u32 size)
 {
         __u32 most = skb->len < HEADERS_MAX ? skb->len : HEADERS_MAX;
@@ -89,13 +90,14 @@ static __always_inline bool is_shut(struct __sk_buff *skb, const struct gate_key
                         return false;
                 /* fall through */
         case GATE_LEFT:
-                /* A packet with an ingress interface is only being forwarded, to or from the new owner. */
+                /* Drop only packets that this host itself sends. An outgoing packet that has an ingress
+                 * interface is merely being forwarded, to or from the new owner of the address. */
                 return way == OUT && skb->ingress_ifindex == 0 && bpf_ktime_get_boot_ns() < e->until_ns;
         default: return true;
         }
 }
 
-/* Checks the IPv4 address at `offset`. */
+/* Returns true if the packet must be dropped because of the IPv4 address at `offset`. */
 static __always_inline bool is_shut_v4(struct __sk_buff *skb, __u32 offset, enum way way, enum matter matter)
 {
         struct gate_key key = {.bytes = {[10] = 0xff, [11] = 0xff}};
@@ -117,8 +119,9 @@ static __always_inline bool ipv4_is_shut(struct __sk_buff *skb, __u32 at, enum w
                           way, TRAFFIC);
 }
 
-/* The offsets can rely on the packet's hardware address length, because the kernel accepts only packets whose
- * length matches that of the interface. */
+/* Returns true if the ARP packet at offset `at` must be dropped. The positions of its IP addresses are
+ * computed from the hardware address length in the packet. That field can be trusted, because the kernel
+ * ignores an ARP packet in which it differs from the interface's address length. */
 static __always_inline bool arp_is_shut(struct __sk_buff *skb, __u32 at, enum way way)
 {
         struct arp_head arp;

@@ -19,8 +19,8 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-/* The self-test is repeated, because the process can be preempted between reading the clock and running the
- * test packet. */
+/* The number of attempts at the self-test. One attempt can fail spuriously if the process is preempted
+ * between reading the clock and running the test packet. */
 #define TRIAL_TRIES 5
 #define TRIAL_MS    50
 
@@ -94,7 +94,8 @@ static bool has_left(const struct gate_entry *e)
         return e->mode == GATE_LEFT || e->mode == GATE_SERVED;
 }
 
-/* Frees space in a full map by deleting the addresses that have left. Only those can have filled it. */
+/* Frees space in a full map by deleting the entries of addresses that have been removed from this node. Only
+ * such leftover entries can have filled the map. Returns 0, or -E2BIG if nothing could be deleted. */
 static int make_room(int map)
 {
         struct gate_key keys[GATE_ADDRESSES_MAX], *before = NULL;
@@ -133,7 +134,8 @@ void gate_leave(struct gate *g, const struct ip *ip, bool served)
                 .mode = served ? GATE_SERVED : GATE_LEFT,
                 .until_ns = nanoseconds(instant_add(instant_now(), span_s(GATE_LEFT_S)))};
 
-        /* If this fails for lack of space, only leftover queued packets can get out. */
+        /* A failure, which means that the map is full, is ignored. The only consequence is that packets from
+         * the address that are still queued in this host can be sent. */
         set_entry(g, ip, &entry);
 }
 

@@ -43,7 +43,8 @@ int gate_guard(struct gate *g, const struct ip *ip, uint8_t prefix, bool leased)
  * and neighbor discovery packets that advertise the address are dropped. */
 #define GATE_LEFT_S 5
 void gate_leave(struct gate *g, const struct ip *ip, bool served);
-/* Marks an address that has left as `served` (see gate_leave()). Does nothing for other addresses. */
+/* Records that an address that gate_leave() has marked as removed is now configured for a real server, as if
+ * gate_leave() had been called with `served`. Does nothing for other addresses. */
 void gate_serve(struct gate *g, const struct ip *ip);
 
 /* Tests whether an Ethernet frame would be dropped now. Returns 0 or a negative errno. */

@@ -91,7 +91,7 @@ static void tell(struct gate_ahead *g, const struct finding *finding)
         struct finding *copy = malloc(sizeof(*copy));
 
         if (!copy)
-                return; /* The next check reports it. */
+                return; /* The result is not lost, because the next check publishes its result again. */
         *copy = *finding;
         free(atomic_exchange(&g->found, copy));
 }

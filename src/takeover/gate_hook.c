@@ -118,8 +118,8 @@ int gate_hook_find(struct netlink *n, unsigned ifindex, uint32_t instance, enum 
         return r == 0 ? 0 : filter_get(n, ifindex, way, handle_of(instance, OTHERS_CLSACT), ret_id);
 }
 
-/* Replaces the TCX program of an earlier process (gate_ahead.h), because nothing extends that program's
- * deadline anymore. */
+/* Replaces the lease filter that an earlier haven-core has attached through TCX (gate_ahead.h), if there is
+ * one. No process renews that program's deadline anymore, so it would soon block the addresses. */
 static int replace_ahead(unsigned ifindex, enum gate_way way, uint32_t instance, int program)
 {
         struct tcx_list list;
@@ -212,7 +212,7 @@ int gate_hook_take_off(struct netlink *n, unsigned ifindex, uint32_t instance)
                                 result = r;
                 }
                 if (was_there && whose == OUR_CLSACT && is_empty(n, ifindex))
-                        /* An empty qdisc is harmless if this fails. */
+                        /* A failure is ignored, because an empty qdisc is harmless. */
                         clsact_request(n, RTM_DELQDISC, 0, ifindex);
         }
         return result;

@@ -42,7 +42,9 @@ struct heard heard_ndp(const struct ndp *ndp, const struct ip *source, const str
                 if (ndp->has_nonce && memcmp(ndp->nonce, own.bytes, sizeof(ndp->nonce)) == 0)
                         return (struct heard){0};
                 heard.kind = HEARD_PROBE;
-                /* haven uses its MAC address as the nonce. A random nonce breaks the tie just as well. */
+                /* An IPv6 probe has no MAC address option, so use its nonce to decide which of two probing
+                 * hosts wins. haven sends its MAC address as the nonce. The random nonce of other software
+                 * breaks the tie just as well. */
                 heard.has_mac = ndp->has_nonce;
                 memcpy(heard.mac.bytes, ndp->nonce, sizeof(ndp->nonce));
         } else if (ip_equal(destination, ip) && !is_unspecified(source)) {

@@ -20,8 +20,10 @@ struct heard {
         struct ip neighbour; /* The sender of a HEARD_PROOF. */
 };
 
-/* `to_us` means that the frame was sent to this node's MAC address, not broadcast. */
+/* Classifies an ARP packet with respect to the virtual IP `ip`. `own` is this node's MAC address. `to_us`
+ * means that the frame was sent to that MAC address, not broadcast. */
 struct heard heard_arp(const struct arp *arp, bool to_us, const struct ip *ip, struct mac own);
-/* `source` and `destination` are the addresses in the IPv6 header. */
+/* Classifies a neighbor discovery message in the same way. `source` and `destination` are the addresses in
+ * the IPv6 header. */
 struct heard heard_ndp(const struct ndp *ndp, const struct ip *source, const struct ip *destination,
                        const struct ip *ip, struct mac own);

@@ -121,7 +121,8 @@ static int apply_link(struct interfaces *all, const struct nlmsghdr *message)
         if (!link)
                 return -ENOMEM;
         const struct link before = *link;
-        /* Applied later, because kernels differ in attribute order. */
+        /* The list of alternative names is applied after the loop, because kernels differ in the order of the
+         * attributes. */
         const struct nlattr *other_names = NULL;
         bool complete = false;
         mnl_attr_for_each(attribute, message, sizeof(*head))
@@ -147,7 +148,9 @@ static int apply_link(struct interfaces *all, const struct nlmsghdr *message)
                 default: break;
                 }
         }
-        if (complete || other_names) /* A complete message without the list means that there are no names. */
+        /* A message that has IFLA_OPERSTATE describes the interface completely. If such a message has no list
+         * of alternative names, the interface has none. */
+        if (complete || other_names)
                 memset(link->other_name, 0, sizeof(link->other_name));
         if (other_names)
                 read_other_names(link, other_names);

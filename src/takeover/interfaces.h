@@ -12,7 +12,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define LINK_NAMES 8 /* udev assigns at most four; further names and overlong ones are ignored. */
+/* The maximum number of alternative names of an interface; udev assigns at most four. Further names, and
+ * names that are too long, are ignored. */
+#define LINK_NAMES 8
 
 struct link {
         unsigned index;
@@ -54,8 +56,8 @@ const struct link *interfaces_by_index(const struct interfaces *all, unsigned in
 /* Finds an interface by its name or an alternative name. */
 const struct link *interfaces_by_name(const struct interfaces *all, const char *name);
 const struct link *interfaces_carrying(const struct interfaces *all, const struct ip *ip);
-/* Returns true if the address is on an interface without neighbors, such as lo. That is how a real server
- * behind a director has it. */
+/* Returns true if the address is on an interface that does not use ARP, such as lo. A real server behind a
+ * director has the virtual IP on such an interface. */
 bool interfaces_serve(const struct interfaces *all, const struct ip *ip);
 /* Returns the entry of the address on that interface, or NULL. */
 const struct local_address *interfaces_find(const struct interfaces *all, unsigned ifindex,

@@ -5,9 +5,10 @@
 
 #include <stdio.h>
 
-/* The kernel counts whole seconds and checks them on a coarse timer. In measurements, a lifetime of 1 s ends
- * after 1.01 to 1.24 s. According to the kernel source (check_lifetime, ADDRCONF_TIMER_FUZZ_MINUS), it never
- * ends more than HZ/50 early. */
+/* How much earlier than its nominal lifetime the kernel might remove an address. The kernel counts whole
+ * seconds and checks them on a coarse timer. According to its source (check_lifetime,
+ * ADDRCONF_TIMER_FUZZ_MINUS), a lifetime never ends more than HZ/50 early. In measurements, a lifetime of 1 s
+ * ends after 1.01 to 1.24 s. */
 #define KERNEL_EARLY_MS 20
 
 bool lease_over(const struct address *a, instant now)
@@ -15,9 +16,10 @@ bool lease_over(const struct address *a, instant now)
         return instant_reached(now, a->lease_end);
 }
 
-/* The more addresses an interface has, the longer Linux takes to update one: half a millisecond with a
- * thousand IPv6 addresses. With the lease filter, the lifetime therefore grows by one second for every MANY
- * addresses. Addresses with routes are exempt, because each lifetime update also restores their routes. */
+/* If the lease filter is in effect, the lifetime of an address is extended by one second for every MANY
+ * addresses, so that it needs fewer updates. The more addresses an interface has, the longer Linux takes for
+ * each update: half a millisecond with a thousand IPv6 addresses. Addresses with routes get no extension,
+ * because their lifetime updates also serve to restore missing routes. */
 #define MANY 32
 
 static bool may_live_longer(const struct address *a)
@@ -107,9 +109,10 @@ static instant next_turn(struct takeover *t, instant now)
         return t->write_at;
 }
 
-/* Renews the lifetime once half of it has passed, which leaves the other half as a margin for a stalled
- * process. If the lease extends beyond the current lifetime, a timer does the update in case no further lease
- * renewal arrives. */
+/* Renews the address's lifetime in the kernel once half of it has passed, which leaves the other half as a
+ * margin in case this process is delayed. The function is normally called at each lease renewal. If the lease
+ * already extends beyond the current lifetime, the function also sets a timer, so that the update happens
+ * even if no further renewal arrives. */
 void lease_refresh(struct address *a, instant now)
 {
         if (lease_over(a, now)) {
@@ -138,9 +141,10 @@ void lease_refresh(struct address *a, instant now)
         lease_write(a, now);
 }
 
-/* haven-core sends no heartbeat until all addresses are adopted, so with many addresses the lifetime updates
- * are deferred. The remaining lifetime that the kernel has reported was read after `began`, which gives a
- * safe lower bound. With the lease filter, there is a margin of half a second in any case. */
+/* haven-core sends no heartbeat until all addresses are adopted. Once the time slice is used up, the update
+ * of a lifetime is therefore deferred, but only for an address that the lease filter protects and that has no
+ * routes. Such a lifetime has a margin of half a second in any case. The kernel reported the remaining
+ * lifetime after `began`, so counting from `began` gives a safe lower bound. */
 int lease_adopt(struct address *a, instant now)
 {
         struct takeover *t = a->takeover;
@@ -162,7 +166,7 @@ void lease_shorten(struct takeover *t)
                 a->half_at = instant_min(a->half_at, now);
 }
 
-/* Behind a gate the address can wait for its turn. */
+/* With the lease filter, the update can wait for its time slot. */
 void lease_limit(struct address *a, instant now)
 {
         a->half_at = now;

@@ -14,7 +14,8 @@
 #include <stdint.h>
 
 #define NDP_PACKET_SIZE 72 /* The IPv6 header (40), the message (24) and one option (8). */
-/* A lower value means that the packet was routed and is invalid (RFC 4861 7.1). */
+/* The hop limit of every valid neighbor discovery packet. A lower value means that the packet was routed, and
+ * it must be ignored (RFC 4861 7.1). */
 #define NDP_HOP_LIMIT 255
 
 enum ndp_type { NDP_SOLICITATION = 135, NDP_ADVERTISEMENT = 136 };

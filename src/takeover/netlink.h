@@ -49,7 +49,7 @@ int netlink_run(struct netlink *n, const struct nlmsghdr *request, mnl_cb_t on_m
 /* Adds the address, or renews the lifetime of an existing one. An IPv6 address is usable immediately
  * (IFA_F_NODAD). */
 int netlink_address_set(struct netlink *n, const struct netlink_address *a);
-/* Returns -EADDRNOTAVAIL if the address does not exist. */
+/* Removes the address from the interface. Returns -EADDRNOTAVAIL if the address does not exist. */
 int netlink_address_remove(struct netlink *n, const struct ip *ip, uint8_t prefix, unsigned ifindex);
 
 struct netlink_route {
@@ -63,11 +63,11 @@ struct netlink_route {
 /* Adds the route in addition to any existing routes to that destination, and ahead of those with the same
  * metric. Returns -EEXIST if the route already exists; an IPv6 route still gets the new lifetime. */
 int netlink_route_add(struct netlink *n, const struct netlink_route *r);
-/* Returns -ESRCH if the route does not exist. */
+/* Removes the route. Returns -ESRCH if the route does not exist. */
 int netlink_route_remove(struct netlink *n, const struct netlink_route *r);
 /* Adds a rule that routes packets from `ip` by `table` first. Returns -EEXIST if the rule already exists. */
 int netlink_rule_add(struct netlink *n, const struct ip *ip, uint32_t table);
-/* Returns -ENOENT if the rule does not exist. */
+/* Removes the rule. Returns -ENOENT if the rule does not exist. */
 int netlink_rule_remove(struct netlink *n, const struct ip *ip, uint32_t table);
 
 /* Dumps a whole table (RTM_GETLINK or RTM_GETADDR), and calls `on_message` for each message, as mnl_cb_run(3)

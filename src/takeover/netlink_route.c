@@ -6,15 +6,17 @@
 #include <linux/fib_rules.h>
 #include <linux/rtnetlink.h>
 
-/* This number is unused in Debian's /etc/iproute2/rt_protos and in the kernel's own list. */
+/* The routing protocol number that marks haven's routes and rules. The number is unused in Debian's
+ * /etc/iproute2/rt_protos and in the kernel's own list. */
 #define PROTOCOL_HAVEN 94
 
 /* The metric for an IPv6 route that specifies none. IPv6 merges routes with the same metric into one
  * multipath route, and no other route gets this metric by default. */
 #define METRIC_FIRST_IPV6 1
 
-/* The rule must precede that of the main table (32766). Without an explicit priority, the kernel would accept
- * the same rule twice. */
+/* The priority of haven's policy rules. They must precede the rule for the main table (32766). The priority
+ * is given explicitly, because otherwise the kernel would add a duplicate each time the same rule is
+ * added. */
 #define RULE_PRIORITY 32000
 
 static void put_ip(struct nlmsghdr *request, uint16_t attribute, const struct ip *ip)

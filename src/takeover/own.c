@@ -1,9 +1,11 @@
 /* Ensures that outgoing connections use the node's own address as their source, not a virtual IP.
  *
- * For IPv6, it is enough to mark the virtual IP as deprecated. IPv4 has no such flag: Linux uses the first
- * address of a network, and the route to a network names the address that added it. A virtual IP is therefore
- * kept behind the node's own address of the same network, even if that address is added later. The virtual IP
- * also adds no route if the node's own network is wider. */
+ * For IPv6, it is enough to mark the virtual IP as deprecated. IPv4 has no such flag. There, Linux takes the
+ * source from the route to the network, which names the first address that was added in that network. haven
+ * therefore keeps a virtual IP after the node's own address in the interface's list. If the node's own
+ * address is added later, the virtual IP is removed and added again. If the node's own network has a shorter
+ * prefix than the virtual IP, the virtual IP is added without a route, because that more specific route would
+ * take precedence. */
 
 #include "takeover/address.h"
 

@@ -29,7 +29,9 @@ static bool promote_secondaries(const struct link *link)
 
         snprintf(path, sizeof(path), "/proc/sys/net/ipv4/conf/%s/promote_secondaries", link->name);
         int fd = open(path, O_RDWR | O_CLOEXEC);
-        if (fd == -1) /* /proc can be read-only; systemd enables the setting for all interfaces anyway. */
+        /* /proc can be read-only, as in a container. The setting might be enabled already, because systemd
+         * enables it for all interfaces, so at least read it. */
+        if (fd == -1)
                 fd = open(path, O_RDONLY | O_CLOEXEC);
         if (fd == -1)
                 return false;
@@ -43,7 +45,8 @@ static bool promote_secondaries(const struct link *link)
         return value != '0';
 }
 
-/* How long the setting is cached, because a thousand addresses can be added to one interface at once. */
+/* How long the value of promote_secondaries is cached. The cache avoids reading /proc for each of a thousand
+ * addresses that are added to one interface at once. */
 #define PROMOTION_FRESH span_ms(100)
 
 static bool promotes(struct takeover *t, const struct link *link)
@@ -161,8 +164,9 @@ static void settle(struct address *a)
                 take_go_on(a);
 }
 
-/* Handles the disappearance of the interface. A held address is added again when the interface returns. That
- * needs no probe, because the address is added only if the lease has been renewed continuously. */
+/* Handles the disappearance of the address's interface. A held address is added again when the interface
+ * returns. No duplicate address probe is needed then, because the address is added only if this node's lease
+ * has never expired, so no other node can have taken it. */
 static void vanished(struct address *a)
 {
         if (address_is_held(a) && !a->lapsed) {

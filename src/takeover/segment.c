@@ -90,7 +90,9 @@ static void send_query(const struct segment *s, struct takeover *t, struct mac o
 
         if (source)
                 wire_request(t->sender, s->ifindex, own, &source->ip, &q->ip);
-        /* Some routers ignore a request from outside their network, and others ignore one without a source. */
+        /* If the node has no address in the target's network, also send the request without a source address.
+         * Both forms are needed: some routers ignore a request from outside their network, and others ignore
+         * one without a source. */
         if (q->anonymous && (!source || !ip_same_network(&source->ip, &q->ip, source->prefix)))
                 wire_request(t->sender, s->ifindex, own, NULL, &q->ip);
 }

@@ -1,8 +1,9 @@
-/* Sends ARP requests or neighbor solicitations on one interface in rounds, and collects the replies.
+/* Sends ARP requests or neighbor solicitations on one interface in rounds, and collects the replies. A
+ * "segment" is the state for one interface and address family.
  *
- * The requests carry the node's own address, so they change no neighbor's entry for a virtual IP. The socket
- * is not polled: replies wait in its buffer until segment_receive(), so a round costs no wakeup and a delayed
- * process loses no reply. */
+ * The requests carry the node's own address, so they do not change what a neighbor has cached for a virtual
+ * IP. The event loop does not poll the socket. The replies wait in the socket buffer until segment_receive()
+ * reads them, so they do not wake the process, and none is missed if the process is delayed. */
 #pragma once
 
 #include "base/instant.h"
@@ -15,8 +16,8 @@ struct takeover;
 
 struct query {
         struct ip ip;
-        /* The request may be sent without a source address, which other hosts take for duplicate address
-         * detection. */
+        /* The request may be sent without a source address. Other hosts interpret such a request as a
+         * duplicate address probe. */
         bool anonymous;
         bool answered;
         size_t mac_count;
@@ -40,8 +41,8 @@ struct segment {
 struct segment *segment_get(struct segment **list, unsigned ifindex, sa_family_t family);
 /* Frees the segments that are not marked as used, and clears the mark of the others. */
 void segment_sweep(struct segment **list);
-/* Adds a request to the next round, which begins when `count` is set to 0. Returns false if the round is
- * full. */
+/* Adds a request for `ip` to the round that segment_send() sends next. The caller begins a new round by
+ * setting `count` to 0. Returns false if the round is full. */
 bool segment_add(struct segment *s, const struct ip *ip, bool anonymous);
 void segment_send(struct segment *s, struct takeover *t);
 void segment_receive(struct segment *s, const struct takeover *t);

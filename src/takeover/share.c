@@ -97,7 +97,8 @@ void share_work(struct address *a, bool urgent)
         TAILQ_INSERT_TAIL(queue, a, queued);
 }
 
-/* Runs when the loop has finished an iteration and is about to wait. A pause is measured from this point. */
+/* Runs when the event loop has finished an iteration and is about to wait. Ends the current time slice, and
+ * sets the timer that resumes any queued work after a pause. */
 static void on_turn(uv_prepare_t *turn)
 {
         struct share *s = turn->data;

@@ -6,7 +6,9 @@
 
 #include <stdlib.h>
 
-#define ROUND           span_ms(900) /* A little less than the caller's period. */
+/* The minimum length of one round of requests. It is a little less than the one second at which the caller
+ * runs, so that each such call ends a round. */
+#define ROUND           span_ms(900)
 #define PROBE_INTERVAL  span_s(10)
 #define MISSES_TO_DOUBT 3 /* After this many missing replies, an address no longer counts as verified. */
 
@@ -55,8 +57,9 @@ static void refresh_gateway(struct takeover *t, struct segment *s, instant now)
                 return;
         const struct neighbor *before = find_neighbor(t, s->ifindex, &s->gateway);
         s->gateway_due = instant_add(now, PROBE_INTERVAL);
-        /* Keep the gateway of a node that is cut off. Such a node loses a default route from DHCP or a router
-         * advertisement, and that must not look like a recovery. */
+        /* If the default route is gone, forget the gateway, unless this node is cut off from it. A node that
+         * is cut off eventually loses a default route that came from DHCP or a router advertisement.
+         * Forgetting the gateway would then make it seem that the node had recovered. */
         if (netlink_gateway(&t->requests, s->family, s->ifindex, &s->gateway) < 0 &&
             !(before && before->cut_off))
                 s->gateway.family = 0;
@@ -175,7 +178,9 @@ void survey_report_cut_off(struct address *a)
         a->on_cut_off(a->user, a->cut_off, text);
 }
 
-/* An address stays verified only while the neighbors that verified it keep replying to this node. */
+/* Updates the verification of a held address from the latest round. The address stays verified only while the
+ * neighbors that verified it keep replying to this node. When a neighbor replies again after an interruption,
+ * the address is announced again. */
 static void review_verification(struct address *a)
 {
         const struct neighbor *silent = NULL;
@@ -218,7 +223,8 @@ void survey_ask(struct takeover *t, instant now)
         for (struct segment *s = survey->segments; s; s = s->next)
                 s->count = 0;
         for (struct neighbor *n = survey->neighbors; n; n = n->next)
-                /* A solicitation without a source would fail the duplicate address detection of a booting router. */
+                /* Allow a request without a source address only for IPv4. With IPv6, a router that is just
+                 * booting would take such a request for a conflict in its own duplicate address detection. */
                 n->asked = is_due(n, now) && segment_add(n->segment, &n->ip, n->ip.family == AF_INET);
         for (struct address *a = t->first; a; a = a->next) {
                 if (a->cut_off != (lost_neighbor(a) != NULL))

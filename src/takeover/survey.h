@@ -19,10 +19,12 @@ struct neighbor {
         char device[TAKEOVER_NAME];
         uint64_t groups; /* A mask of the groups with an address that depends on this host. */
         bool is_gateway;
-        /* The host is the gateway or, without one, a `verify` host while none of them replies. */
+        /* The addresses' clients cannot be reached without this host. That applies to the gateway. If there
+         * is no gateway, it applies to the `verify` hosts while none of them replies. */
         bool is_essential;
-        bool serves;  /* This node holds an address that depends on the host. */
-        bool awaited; /* Such an address is not verified yet. */
+        bool serves; /* This node holds an address that depends on the host. */
+        /* An address that this node holds, and that depends on the host, is not verified yet. */
+        bool awaited;
 
         bool asked;
         bool missed;              /* The latest survey_collect() has counted a missing reply. */
@@ -40,17 +42,21 @@ struct neighbor {
 enum address_holder { HOLDER_UNKNOWN, HOLDER_NOBODY, HOLDER_SELF, HOLDER_PEER };
 
 struct address_role {
-        /* The group's bit; 0 if the group cannot run on this node, and the address is not surveyed. */
+        /* A mask with the bit of the address's group. It is 0 if the group cannot run on this node, in which
+         * case the address is not checked. */
         uint64_t group;
         enum address_holder holder;
         struct ip peer; /* For HOLDER_PEER, the active node's own address on this network. */
 };
 
-/* Each member is the cause of a problem, or "". */
+/* The problems that the periodic checks have found for an address. Each member is a description, or "" if
+ * there is no such problem. */
 struct address_findings {
         char conflict[SURVEY_TEXT];   /* Another host replies for the address. */
         char unverified[SURVEY_TEXT]; /* A required neighbor is reachable, but ignores the address. */
-        char off_subnet[SURVEY_TEXT]; /* Nothing shows that the address belongs on its interface. */
+        /* The address is outside all subnets of its interface, and has neither a default route of its own nor
+         * a `verify` host to confirm that it is reachable. */
+        char off_subnet[SURVEY_TEXT];
 };
 
 /* Called from the loop when the node has become cut off from the address's clients, or reaches them again. */

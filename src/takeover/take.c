@@ -39,8 +39,8 @@ static int put_in_kernel(struct address *a, instant now)
         return r;
 }
 
-/* The retry delay is short, because most waits end with a kernel notification or a lease renewal that is
- * already on its way. */
+/* The delay before another attempt to add an address that had to wait. It is short, because the address is
+ * usually waiting for a kernel notification or a lease renewal that is about to arrive. */
 #define LOOK_AGAIN span_ms(20)
 
 void take_wait(struct address *a, instant now, const char *why)
@@ -90,8 +90,10 @@ void take_go_on(struct address *a)
                 address_due(a, DUE_PROBE, INSTANT_NEVER);
                 take_now(a, now);
         } else if (a->state == ADDRESS_PROBING) {
-                a->probe_early = false;  /* An early probe is running, so use its result. */
-                if (a->probes_sent == 0) /* A host replied earlier, but its lease has expired by now. */
+                a->probe_early = false; /* An early probe is running, so use its result. */
+                /* The probe is pausing because another host replied. That was presumably the old owner, whose
+                 * lease has expired by now, so probe again immediately. */
+                if (a->probes_sent == 0)
                         address_due(a, DUE_PROBE, now);
         } else if (probe_is_answered(a, now)) {
                 a->probed_at = INSTANT_LONG_AGO;

@@ -85,7 +85,8 @@ struct address_want {
         struct address_routes routes;
 };
 
-/* Returns 0 or a negative errno. `loop` must outlive the result. */
+/* Creates the per-process state, and opens its sockets. `loop` must outlive the result. Returns 0 or a
+ * negative errno. */
 int takeover_new(uv_loop_t *loop, struct takeover **ret_takeover);
 /* Closes the sockets and timers. All address objects must have been freed. Addresses in the kernel stay
  * there. */
@@ -125,9 +126,10 @@ void address_ask_no_more(struct address *a);
  * real server, and counts only if lo is the configured device. */
 bool address_in_kernel(const struct address *a);
 /* Takes over an address that an earlier haven-core has left in the kernel. It is then held as after
- * address_take(), but is not announced. */
+ * address_take(), but is announced only if its verification fails. */
 void address_adopt(struct address *a, instant lease_end);
-/* The kernel applies the label and the broadcast address only when the address is added the next time. */
+/* Changes the options of the address. A new label or broadcast address takes effect only when the address is
+ * next added to the kernel. */
 void address_set_options(struct address *a, const struct address_options *options);
 /* Replaces the routes. A held address stays up. */
 void address_set_routes(struct address *a, const struct address_routes *routes);
@@ -137,8 +139,8 @@ void address_clear_routes(struct address *a);
 /* Extends the lease of the address. The call is cheap, because it updates the kernel's lifetime only after
  * half of that has passed. */
 void address_renew(struct address *a, instant lease_end);
-/* Gives all held addresses the lifetime of their lease at once, however long that takes: for a process that is about to exit.
- * 0 or a negative errno. */
+/* Updates the kernel lifetime of all held addresses to match their lease, regardless of how long that takes.
+ * Intended for a process that is about to exit. Returns 0 or a negative errno. */
 int takeover_write_lifetimes(struct takeover *t);
 /* Records that the lease expired before the address was released, so that no later lease applies to it. Until
  * the next address_take(), the address is blocked in the lease filter and is not added again. */
@@ -146,9 +148,9 @@ void address_lapse(struct address *a);
 /* Repeats the whole schedule of announcements, for example after a network partition, a conflict or a loss of
  * carrier. */
 void address_announce(struct address *a);
-/* Releases the address. First resets its TCP connections for at most a few milliseconds, so that clients
- * notice. Then removes the address synchronously and reports ADDRESS_EV_RELEASED. The call is safe in every
- * state. Returns 0, or a negative errno if the address is still in the kernel. */
+/* Releases the address. First resets its TCP connections for at most 20 ms, so that clients notice. Then
+ * removes the address synchronously and reports ADDRESS_EV_RELEASED. The call is safe in every state. Returns
+ * 0, or a negative errno if the address is still in the kernel. */
 int address_release(struct address *a);
 
 enum address_state address_state(const struct address *a);
@@ -169,7 +171,8 @@ bool takeover_interface_of(struct takeover *t, const struct ip *local, char name
 /* The following functions manage the eBPF lease filter (gate.h), with which the kernel itself blocks a held
  * address once the lease has expired. At startup, call them in this order: takeover_gate_clear_left(),
  * takeover_gate_open(), takeover_gate_guard() for each address that is already held, and
- * takeover_gate_hang(). The last call atomically replaces the filter of an earlier haven-core on each
+ * takeover_gate_hang(). A restarted haven-core must skip the first call, which would remove the addresses
+ * that it is about to adopt. The last call atomically replaces the filter of an earlier haven-core on each
  * interface. Addresses that are taken or released later are registered automatically. `instance`
  * distinguishes this havend from others in the network namespace. */
 #define TAKEOVER_REASON 200 /* Equal to GATE_REASON. */

@@ -11,14 +11,16 @@
 
 #include <string.h>
 
-/* The time until a missing verification is reported, which allows five rounds of requests. A neighbor on a
- * LAN replies in less than 1 ms. If it has not replied by then, it still sends to the old node, or a switch
- * is blocking this one (spanning tree takes up to 30 s). */
+/* The time until a missing verification is reported, which allows six rounds of requests. A neighbor on a LAN
+ * replies in less than 1 ms. If it has not replied by then, it still sends to the old node, or a switch is
+ * blocking this one (spanning tree takes up to 30 s). */
 #define VERIFY_ALARM_S 3
 
 #define NEIGHBOURS_FRESH_MS 10
 
-/* The survey confirms a verification every 10 s, unless there is no gateway and no `verify` host. */
+/* After this time without a confirmation, the status shows only when the address was last verified. The
+ * periodic network checks (survey.c) normally confirm a verification every 10 s, but they cannot if there is
+ * no gateway and no `verify` host. */
 #define VERIFIED_MAX_AGE span_s(300)
 
 void verify_begin(struct address *a, instant now)
@@ -69,7 +71,9 @@ static void choose_neighbours(struct address *a, instant now)
         a->asked_count = 0;
         if (own_gateway)
                 add_neighbour(a, own_gateway);
-        else if (own_covers(a)) /* The gateway of another network might ignore the address. */
+        /* Require a reply from the default gateway only if the address is in one of the node's own networks.
+         * A gateway in another network might ignore requests from the address. */
+        else if (own_covers(a))
                 add_neighbour(a, &n->gateway);
         for (size_t i = 0; i < a->verify_count; i++)
                 add_neighbour(a, &a->verify[i]);
@@ -108,7 +112,9 @@ void verify_ask(struct address *a)
         instant now = instant_now();
 
         if (lease_over(a, now))
-                return; /* A request changes the neighbors' caches just as an announcement does. */
+                /* Without a lease, no request may be sent, because a request changes the neighbors' caches
+                 * just as an announcement does. */
+                return;
         choose_neighbours(a, now);
         for (size_t i = 0; i < a->asked_count; i++)
                 wire_ask(a->wire, &a->asked[i]);
@@ -127,7 +133,9 @@ void verify_alarm(struct address *a)
         address_due(a, DUE_ALARM, INSTANT_NEVER);
         if (!list_missing(a, text))
                 return;
-        a->silent = a->told = false; /* Even an adopted address must now be announced. */
+        /* An adopted address is normally not announced. Announce it now, because some neighbors have not
+         * replied. */
+        a->silent = a->told = false;
         address_set_state(a, ADDRESS_HELD, "assigned to %s, not verified: no reply from %s", a->device, text);
         address_emit(a, ADDRESS_EV_UNVERIFIED,
                      "no reply within %d s from the neighbors %s, which might still send traffic to the "

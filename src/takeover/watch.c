@@ -13,8 +13,8 @@
 /* A link message has 1 to 2 KiB, or more with many virtual functions. The kernel truncates a message that
  * does not fit. */
 #define MESSAGE_ROOM 32768
-/* The socket buffer holds the burst from a restart of a routing daemon or container engine, which would
- * otherwise force a full reread. */
+/* The size of the socket buffer. It is large enough for the burst of notifications when a routing daemon or
+ * container engine restarts. An overflow would force all tables to be read again. */
 #define QUEUE_SIZE (1024 * 1024)
 
 /* The delay before rereading a table whose dump failed or was inconsistent. */
@@ -114,8 +114,11 @@ static void on_readable(uv_poll_t *poll, int status, int events)
                 }
         if (lost)
                 read_lost(w);
-        poll_go_on(poll, status, UV_READABLE, on_readable); /* An overrun is reported as an error. */
-        if (lost || w->tables->changes != before)           /* A renewed lifetime alone is not a change. */
+        /* Keep polling after a socket error, because a buffer overrun is reported as one. */
+        poll_go_on(poll, status, UV_READABLE, on_readable);
+        /* Skip the callback if the tables are unchanged, as after a notification that only renews the
+         * lifetime of an address. */
+        if (lost || w->tables->changes != before)
                 w->on_change(w->user);
 }
 

@@ -1,8 +1,9 @@
-/* Sends and receives the ARP or IPv6 neighbor discovery packets for one virtual IP on one interface.
+/* Sends and receives the ARP or IPv6 neighbor discovery packets for one virtual IP on one interface. A
+ * `struct wire` holds the state for one such pair.
  *
  * All wires send through one shared packet socket, which receives nothing. A wire receives through the socket
  * of its interface (ears.h), whose kernel filter keeps ordinary traffic from waking the process. The sockets
- * are opened in advance, so taking the address only has to send. */
+ * are opened in advance, so that no time is spent on opening them during a failover. */
 #pragma once
 
 #include "takeover/heard.h"

@@ -11,7 +11,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* A post consists of this header, followed by records:
+/* The format of a post, which is one update message to a peer. Each node numbers the changes to its own copy
+ * of the board with a sequence number, and sends a peer the changes that the peer has not acknowledged. An
+ * "instance" identifies one run of a node, because the sequence numbers start again after a restart. A post
+ * consists of this header, followed by records:
  *
  *     instance u64   the sender's instance
  *     peer u64       the receiver's instance as the sender last saw it, or 0
@@ -377,8 +380,9 @@ int board_take(struct board *b, int peer, const uint8_t *bytes, size_t n, board_
                 p->acked = ack;
         if (!p->heard_us)
                 p->owed = true; /* Reply, so that the peer learns this node's instance. */
-        /* The peer's base refers to an earlier instance of this node. Ignore the records; the peer starts
-         * over once it learns the new instance. */
+        /* The post continues from changes that this node does not have, because the peer sent them to an
+         * earlier instance of this node. Ignore the records. The peer sends everything again once it has
+         * learned the new instance. */
         if (base > p->taken)
                 return 0;
         if (last > p->taken || base < p->taken)

@@ -25,18 +25,20 @@
 
 /* The record types. A node also stores and forwards records of types that it does not know. */
 enum board_kind {
-        BOARD_TARGET = 1, /* A failure: its state, start time and the notifications sent. */
-        BOARD_WATCH,      /* A watch's numbers of up and down services, from the node that runs it. */
-        BOARD_MARK,       /* An operator has acknowledged, silenced or disabled something. */
-        BOARD_NOTICE,     /* A pending notification. */
-        BOARD_PAST,       /* The last trap that a check has received. */
-        BOARD_SENT,       /* The delivery times of an alert's messages. */
-        BOARD_PLACE,      /* Since when a group has been on a node. */
-        BOARD_REASON,     /* The reason for maintenance mode. */
-        BOARD_DRILL,      /* The last failover test of a group. */
-        BOARD_NOTE,       /* Data that the instances of a promotable agent share. */
-        BOARD_PROBLEM,    /* A problem that has been announced and has not cleared. */
-        BOARD_CHECK,      /* the result of a check of a node or a group */
+        /* A failure of a monitored service: its state, its start time and the notifications sent. */
+        BOARD_TARGET = 1,
+        /* How many services of a watch are up and down. Written by the node that runs the watch. */
+        BOARD_WATCH,
+        BOARD_MARK,    /* An operator has acknowledged, silenced or disabled something. */
+        BOARD_NOTICE,  /* A pending notification. */
+        BOARD_PAST,    /* The last trap that a check has received. */
+        BOARD_SENT,    /* The delivery times of an alert's messages. */
+        BOARD_PLACE,   /* Since when a group has been on a node. */
+        BOARD_REASON,  /* The reason for maintenance mode. */
+        BOARD_DRILL,   /* The last failover test of a group. */
+        BOARD_NOTE,    /* Data that the instances of a promotable agent share. */
+        BOARD_PROBLEM, /* A problem that has been announced and has not cleared. */
+        BOARD_CHECK,   /* The result of a health check of a node or a group. */
 };
 
 struct board_record {
@@ -54,8 +56,8 @@ struct board_record {
 
 struct board;
 
-/* Creates an empty board. `author` is the text_id() of this node, and `instance` must differ at each start.
- * Returns NULL if out of memory. */
+/* Creates an empty board. `author` is the text_id() of this node's name. `instance` must differ at each
+ * start, so that peers can tell that this node has restarted. Returns NULL if out of memory. */
 struct board *board_new(uint32_t author, uint64_t instance);
 void board_free(struct board *b);
 
@@ -78,9 +80,9 @@ size_t board_count(const struct board *b, enum board_kind kind);
 /* Returns a number that increases with each change. */
 uint32_t board_seq(const struct board *b);
 
-/* Writes the next post for a peer and returns its length, or 0 if there is nothing to send. `size` must be at
- * least BOARD_POST_MIN. A post may be lost, duplicated or delayed, because its content is repeated until the
- * peer has acknowledged it. */
+/* Writes the next update ("post") for a peer into `bytes` and returns its length, or 0 if there is nothing to
+ * send. `size` must be at least BOARD_POST_MIN. The transport may lose, duplicate or delay a post, because
+ * later posts repeat the records until the peer has acknowledged them. */
 size_t board_post(struct board *b, int peer, uint8_t *bytes, size_t size);
 /* Called for each record that a peer's post has changed. The callback may write to the board. */
 typedef void board_changed_fn(void *user, const struct board_record *record);

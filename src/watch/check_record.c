@@ -1,3 +1,6 @@
+/* Encodes and decodes the record of a node's or a group's health check result, for haven-core. */
+
+/* Encodes and decodes the records in which nodes share the results of their health checks. */
 #include "watch/check_record.h"
 
 #include "base/bytes.h"

@@ -1,4 +1,5 @@
-/* check_record.h - the result of a node's or a group's health check, as a record of the replicated alert state. */
+/* The result of a node's or a group's health check, as a record in the replicated alert state. Used by
+ * core/watch_checks.c. */
 #pragma once
 
 #include <stdbool.h>
@@ -9,16 +10,17 @@
 #define CHECK_RECORD_MAX  (32 + CHECK_RECORD_TEXT)
 
 struct check_record {
-        uint64_t
-                boot; /* with `core`, the incarnation that has written the record; it is void for any other */
+        /* `boot` and `core` identify the incarnation that wrote the record. The record is valid only for that
+         * incarnation. */
+        uint64_t boot;
         uint32_t core;
         bool up;
-        uint8_t reason;   /* only compared, to notice when the text is out of date */
-        int64_t since_us; /* wall clock */
+        uint8_t reason;   /* used only to detect that `text` is outdated */
+        int64_t since_us; /* wall-clock time at which the result began */
         char text[CHECK_RECORD_TEXT];
 };
 
-/* Returns the length. */
+/* Encodes the record into `bytes`, and returns its length. */
 size_t check_record_encode(const struct check_record *r, uint8_t bytes[static CHECK_RECORD_MAX]);
-/* False: the record is damaged, or has an unknown version. */
+/* Decodes a record. Returns false if it is damaged or has an unknown version. */
 bool check_record_decode(const uint8_t *bytes, size_t n, struct check_record *ret_record);

@@ -242,8 +242,10 @@ static void remember_failures(struct watched *t, int more, instant now)
         }
 }
 
-/* Updates a run of failures. A success or a lower count ends the run. A check that could not be performed
- * does not. */
+/* Updates the count of a check's consecutive failures with `failures`, the number that haven-checker has
+ * reported. A negative number means that the check could not be performed; the failures so far are kept, and
+ * later ones are added to them. Zero, or a number lower than the previous one, means that the check has
+ * succeeded in between, so the count starts again. */
 static void count_failures(struct watched_row *row, int failures)
 {
         if (failures < 0)
@@ -284,8 +286,9 @@ bool watched_fails(const struct watched *t)
         return t->state == WATCHED_DOWN || t->state == WATCHED_BLIND;
 }
 
-/* Returns down if any check is down, and up if all are up. A check without a result keeps the previous
- * state. */
+/* Returns the state of a service from the states of its checks. The service is down if any check is down.
+ * Otherwise it is blind if any check cannot be performed, and up if all checks are up. If some check has no
+ * result yet, the service keeps its previous state. */
 static enum watched_state state_of(const struct watched *t, size_t check_count)
 {
         enum watched_state state = WATCHED_UP;

@@ -44,7 +44,8 @@ struct watch_time {
 /* What one alert has been notified of about a failure. */
 struct watched_told {
         bool told;
-        bool blind; /* The notification was "unknown" instead of "down". */
+        /* The alert was told that the service cannot be checked ("unknown"), rather than that it is down. */
+        bool blind;
         bool told_acknowledged;
         uint32_t times; /* Number of reminders that the failure continues. */
         instant at;     /* Time of the last notification. */
@@ -52,7 +53,8 @@ struct watched_told {
 
 /* The consecutive failures of a check. */
 struct watched_row {
-        int before; /* Counted on another node or by an earlier haven-checker. */
+        /* Failures that were counted earlier, on another node or by an earlier haven-checker process. */
+        int before;
         int now;
 };
 
@@ -67,10 +69,11 @@ struct watched {
         int failed_count;
         instant failed[AFTER_RATE_MAX]; /* Times of the latest failures seen by this node, newest first. */
         char text[WATCHED_TEXT];        /* The latest message from its checks. */
-        bool taken_over;                /* It was down when this node took over the watch, and still is. */
-        instant looked_from;            /* When its watch began to run on this node. */
-        bool blocked;                   /* A dependency is failing. */
-        instant unblocked;              /* When this node last saw the dependencies recover. */
+        /* The service was down when this node took over the watch, and has been down ever since. */
+        bool taken_over;
+        instant looked_from; /* When this node began to run the checks of the service. */
+        bool blocked;        /* A dependency is failing. */
+        instant unblocked;   /* When this node last saw the dependencies recover. */
         bool flapping;
         int flip_count;
         instant flip[WATCHED_FLIPS]; /* Times of the latest changes between up and down, newest first. */
@@ -124,15 +127,17 @@ instant watch_instant(int64_t wall_us, const struct watch_time *time);
 /* Sets whether this node runs the checks of the watch. */
 void watches_run(struct watches *w, int watch, bool here, const struct watch_time *time);
 bool watches_runs(const struct watches *w, int watch);
-/* Records the result of a check of service `i`. `failures` is the number of consecutive failures, or -1 if
- * the check could not be performed. */
+/* Records the result of the check with index `check` of service `i`. `failures` is the number of consecutive
+ * failures, or -1 if the check could not be performed. */
 void watches_result(struct watches *w, size_t i, int check, enum watched_state state, int failures,
                     const char *text, const struct watch_time *time);
-/* Returns how many consecutive failures must be counted for the alerts of service `i`, or 0 if no alert needs
- * a count. */
+/* Returns the largest number of consecutive failures that any alert requires (setting `after`) before it
+ * reports service `i`, or 0 if no alert requires a number. Failures must be counted exactly up to this
+ * number. */
 int watches_counted(const struct watches *w, size_t i);
-/* Returns true if the current number of failures is exactly the threshold of an alert, or satisfies an
- * alert's failure rate. */
+/* Returns true if the failures of service `i` meet the `after` setting of one of its alerts. For a plain
+ * count, the number of consecutive failures must equal that count exactly. For a count within a time window,
+ * enough failures must have occurred in the window. */
 bool watches_reached(const struct watches *w, size_t i);
 /* Returns true if the service is down or cannot be checked. */
 bool watched_fails(const struct watched *t);
@@ -142,8 +147,8 @@ int watched_failures(const struct watched *t);
 /* Returns true if the latest `failures` failures all occurred within `window`. */
 bool watched_failed_within(const struct watched *t, int failures, span window);
 
-/* Calls `on_notice` for each notification that is due. Returns the time of the next call, or INSTANT_NEVER if
- * nothing is pending. */
+/* Calls `on_notice` for each notification that is due. Returns the time at which this function must be called
+ * again, or INSTANT_NEVER if nothing is pending. */
 instant watches_step(struct watches *w, const struct watch_time *time, watch_notice_fn *on_notice,
                      void *user);
 
@@ -161,8 +166,9 @@ bool watches_knows(const struct watches *w, const char *about);
 /* --- Records for the replicated alert state --- */
 
 #define WATCH_RECORD_MAX 1000
-/* Encodes the state of service `i` for the other nodes. Returns the length, or 0 if the service needs no
- * record. */
+/* Encodes the state of service `i` for the other nodes, and returns the length. Returns 0 if the service
+ * needs no record, because it is not failing, has not changed state recently, and no alert is waiting for its
+ * recovery. */
 size_t watch_record(const struct watches *w, size_t i, uint8_t bytes[static WATCH_RECORD_MAX]);
 /* Applies the record of a service that another node checks. Returns the service's index, -EBADMSG, -ENOENT if
  * the service is not configured, or -EBUSY if this node checks the service itself and has better

@@ -11,7 +11,8 @@ struct watches {
         struct watched *watched;
         size_t mark_count;
         struct watch_mark mark[MARKS_MAX];
-        /* Cache for the current step; see the enum in watch_tell.c. */
+        /* For each service, whether a failing dependency blocks it. This is a cache that is valid during one
+         * call of watches_step(). The values are NOT_ASKED, ASKING, CLEAR and BLOCKED (watch_tell.c). */
         uint8_t blocked[WATCHES_MAX][SERVICES_MAX];
 };
 

@@ -1,7 +1,7 @@
 /* Encodes failures and the operators' marks as records of the replicated alert state. Runs in haven-core.
  *
- * Times are stored as wall-clock times, because two machines or two boots share no other clock. A wrong clock
- * therefore shifts a reminder. */
+ * Times are stored as wall-clock times, because two machines or two boots share no other clock. If the clocks
+ * of two nodes differ, a node that takes over a watch may therefore send a reminder too early or too late. */
 #include "watch/watch_inside.h"
 
 #include "base/bytes.h"
@@ -18,9 +18,11 @@
  * Later additions to the format are entries of the same form, with names that no alert can have. An older
  * release skips them like the entries of an unknown alert. */
 #define RECORD_VERSION 1
-#define ENTRY_FAILURES "(failures)" /* `times` is the number of consecutive failures. */
-#define ENTRY_FLIP     "(flip)"     /* `when` is a change between up and down, newest first. */
-#define ENTRY_BLIND    "(blind)"    /* Prefix for an alert that was notified of "unknown". */
+#define ENTRY_FAILURES "(failures)" /* An entry whose `times` field is the number of consecutive failures. */
+/* An entry whose `when` field is the time of a change between up and down. The newest comes first. */
+#define ENTRY_FLIP "(flip)"
+/* Precedes an alert's name if the alert was told that the service is "unknown" rather than down. */
+#define ENTRY_BLIND "(blind)"
 
 /* WATCHED_BLIND is stored as WATCHED_UNKNOWN with FLAG_BLIND. An older release takes that for a service
  * without a result. */
@@ -142,8 +144,9 @@ int watch_learn(struct watches *w, const uint8_t *bytes, size_t n, const struct 
         fresh.flapping = flags & FLAG_FLAPPING;
         fresh.since_wall_us = since;
         fresh.since = watch_instant(since, time);
-        /* A haven-core that has just started cannot know whether a dependency was failing a moment ago, so
-         * assume that it was. */
+        /* This node has just learned of the failure, for example after a restart, and cannot know whether a
+         * dependency was failing a moment ago. Assume that one was, which delays the notification until the
+         * service has had time to recover. */
         if (watched_fails(&fresh) && !watched_fails(t))
                 fresh.unblocked = time->now;
         text_copy(fresh.text, sizeof(fresh.text), text);
@@ -160,7 +163,8 @@ void watch_forget(struct watches *w, size_t i, const struct watch_time *time)
 
         if (w->here[t->watch])
                 return;
-        t->state = WATCHED_UP; /* Or unknown; only the node that runs the watch can tell. */
+        /* The real state may also be unknown. Only the node that runs the watch can tell the two apart. */
+        t->state = WATCHED_UP;
         t->since = time->now;
         t->since_wall_us = time->wall_us;
         t->flapping = false;
@@ -173,9 +177,10 @@ void watch_forget(struct watches *w, size_t i, const struct watch_time *time)
 /* Record format of a mark: version u8, kind u8, about string, since u64, until u64, who string, text string,
  * left u64.
  *
- * The remaining time `left` is authoritative, because the clocks of two nodes may differ by a day, and a
- * clock may be corrected. `until` is the same expiry on the writer's wall clock, or 0 for none. Older
- * releases, which do not know `left`, use it instead. */
+ * The expiry is stored twice. `left` is the remaining duration. Readers use it, because it does not depend on
+ * the wall clock, which may differ between nodes or be corrected. `until` is the expiry time on the writer's
+ * wall clock, or 0 if the mark does not expire. Older releases do not know `left`, and use `until`
+ * instead. */
 
 size_t watch_mark_record(const struct watch_mark *m, const struct watch_time *time,
                          uint8_t bytes[static WATCH_RECORD_MAX])
@@ -209,7 +214,8 @@ int watch_mark_read(const uint8_t *bytes, size_t n, span ago, const struct watch
         uint64_t until = get_u64(&r);
         get_text(&r, m.who, sizeof(m.who));
         get_text(&r, m.text, sizeof(m.text));
-        /* A record from a release without `left` was written when the mark began. */
+        /* Older releases do not store `left`. They write the record when the mark begins, so the remaining
+         * time is the mark's whole duration. */
         int64_t left =
                 reader_left(&r) > 0 ? (int64_t)get_u64(&r) : (int64_t)(until - (uint64_t)m.since_wall_us);
         if (r.failed || version != RECORD_VERSION || kind > MARK_DISABLED || m.about[0] == '\0' ||

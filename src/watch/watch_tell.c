@@ -51,7 +51,9 @@ static bool service_blocked(struct watches *w, int watch, int service)
         uint8_t *state = &w->blocked[watch][service];
 
         if (*state == NOT_ASKED) {
-                *state = ASKING; /* There are no cycles, because `haven check` rejects them. */
+                /* A cycle of dependencies cannot occur, because `haven check` rejects such a
+                 * configuration. */
+                *state = ASKING;
                 bool fails = one_fails(w, c->depends) || one_fails(w, c->service[service].depends);
                 *state = fails ? BLOCKED : CLEAR;
         }
@@ -109,12 +111,14 @@ static span slowest(const struct watches *w, int watch, int service)
         return span_max(slowest_of(w, c->depends), slowest_of(w, c->service[service].depends));
 }
 
-/* Returns the time at which it is certain that no dependency has caused the failure. A dependency may be
- * detected as down later than the service itself, and after the dependency recovers, the service needs time
- * to rise too.
+/* Returns the time from which the service's failure may be notified, because by then it is certain that no
+ * dependency has caused the failure. There are two reasons to wait. The checks of a dependency may detect its
+ * failure later than those of the service. And after a dependency has recovered, the service's own checks
+ * need time to succeed again.
  *
- * A node that takes over the watch before that time starts with fresh checks, and waits for them as well. A
- * node that takes over later does not wait, so that failures are still notified if a watch moves often. */
+ * If this node took over the watch during that wait, its checks started without results, so the wait begins
+ * again at the takeover. A later takeover does not restart the wait. Otherwise a watch that moves often might
+ * never notify the failure. */
 static instant certain_at(const struct watches *w, const struct watched *t)
 {
         const struct config_service *s = &w->config->watch[t->watch].service[t->service];
@@ -176,7 +180,8 @@ static void tell_failure(const struct step *s, struct watched *t, int alert, boo
 
         if (blind && (a->on & ALERT_UNKNOWN) == 0)
                 return;
-        /* A change from unknown to down is notified again. */
+        /* Notify the alert if it has not been told of this failure yet. Also notify it again if it was told
+         * "unknown" and the service is now known to be down. */
         bool news = !told->told || (told->blind && !blind);
         if (acknowledged) {
                 if (told->told && !told->told_acknowledged) {
@@ -232,7 +237,9 @@ static void judge_flapping(const struct step *s, struct watched *t, bool quiet)
                instant_before(s->time->now, instant_add(t->flip[flips], c->flap_window)))
                 flips++;
         t->flip_count = flips;
-        t->changed |= flips == 0 && before > 0; /* Other nodes can forget the earlier changes. */
+        /* The last recent state change has just left the flapping window. Rewrite the record, so that the
+         * other nodes drop the old changes too. */
+        t->changed |= flips == 0 && before > 0;
         if (!t->flapping && flips >= c->flap_max) {
                 t->flapping = t->changed = true;
                 for (int i = 0; i < (int)s->w->config->alert_count && !quiet; i++)

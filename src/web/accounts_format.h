@@ -3,8 +3,8 @@
  *     NAME:HASH[:read-only]                 a password
  *     NAME:$token$SHA256[:read-only]        an API token
  *
- * A release without tokens and roles treats a line that uses them as an invalid hash, and so rejects the
- * login. */
+ * Older releases know neither API tokens nor ":read-only". They treat such a line as having an invalid hash,
+ * and therefore reject the login rather than grant too much. */
 #pragma once
 
 #include <sodium.h>

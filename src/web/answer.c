@@ -41,9 +41,10 @@ static enum MHD_Result send_metrics(struct MHD_Connection *c, const json_t *view
         return reply_text(c, MHD_HTTP_OK, "text/plain; version=0.0.4; charset=utf-8", body, n);
 }
 
-/* Returns true if the Host header is acceptable. This prevents DNS rebinding, in which a malicious page
- * points its own host name at this server in order to read from it. A request without a Host header, such as
- * a check by HAProxy, does not come from a browser. */
+/* Returns true if the Host header is an IP address, "localhost" or a configured host name. This check
+ * prevents DNS rebinding, in which a malicious web page points its own host name at this server in order to
+ * read from it. A request without a Host header, such as a health check by HAProxy, is accepted, because it
+ * cannot come from a browser. */
 static bool host_is_ours(const struct web *w, const char *header)
 {
         char name[256];
@@ -187,8 +188,9 @@ static bool has_director(const json_t *view)
         return false;
 }
 
-/* Answers /metrics with up to three consecutive requests to havend. `v->kept` collects the responses across
- * suspensions, with null for a missing one. */
+/* Answers /metrics, which takes up to three consecutive requests to havend. The connection may be suspended
+ * for each of them, and this function is then called again. `v->kept` holds the responses received so far,
+ * with JSON null for a request that got no answer. */
 static enum MHD_Result answer_metrics(struct web *w, struct visit *v)
 {
         const json_t *view, *answer = NULL;
@@ -228,8 +230,9 @@ static enum MHD_Result answer_explain(struct web *w, struct visit *v)
         return reply_json(v->connection, answer);
 }
 
-/* Answers /foresee, which simulates the effect of a change. Without parameters, it simulates the failure and
- * the standby of each node. The parameters select one node, or the move of a group. */
+/* Answers /foresee, which simulates where the groups would run after a change. Without query parameters, it
+ * simulates the failure and the standby of each node. The parameter "node" restricts that to one node. With
+ * "group" as well, it simulates moving the group to that node. */
 static enum MHD_Result answer_foresee(struct web *w, struct visit *v)
 {
         static const char *const names[] = {"group", "node"};
@@ -306,7 +309,8 @@ static enum MHD_Result answer_trusted(struct web *w, struct visit *v, const char
                 return no_such_path(v);
         if (v->id.error)
                 return reply_line(v->connection, MHD_HTTP_UNAUTHORIZED, v->id.error);
-        /* The files of the dashboard contain no cluster data, and are needed for the login. */
+        /* Require a trusted client or a login. The static files of the dashboard are exempt where logins are
+         * possible, because they contain no cluster data and include the login form. */
         if (!v->client.trusted && !identity_is_valid(&v->id) && !(file && v->client.secure && w->logins))
                 return refuse(w, v);
         if (file)

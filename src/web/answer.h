@@ -21,7 +21,7 @@ struct web {
         bool logins;             /* a users file is configured, so users can log in and give commands */
 };
 
-/* Queues the response to a request. If the response depends on havend, suspends the connection instead; the
- * function is then called again for the same visit. Returns the result for libmicrohttpd's
- * MHD_AccessHandlerCallback. */
+/* Queues the response to the HTTP request `v`. If the response needs an answer from havend that is not
+ * available yet, suspends the connection instead. The function is then called again for the same request when
+ * the connection is resumed. Returns the result for libmicrohttpd's MHD_AccessHandlerCallback. */
 enum MHD_Result web_answer(struct web *w, struct visit *v, const char *url, const char *method);

@@ -29,7 +29,9 @@ struct headers {
         bool any_forwarded;
         const char *host, *protocol; /* the last element of X-Forwarded-Host and of X-Forwarded-Proto */
         const struct networks *proxies;
-        struct ip client; /* the last address that is not a proxy; its family is 0 if it is unknown */
+        /* the last address in X-Forwarded-For that is not a configured proxy; its family is 0 if it is
+         * unknown */
+        struct ip client;
         bool client_named;
 };
 
@@ -55,8 +57,9 @@ static struct ip parse_address(const char *element, size_t n)
         return ip_parse_endpoint(mapped ? text + 7 : text, &ip, &port) == 0 ? ip : (struct ip){0};
 }
 
-/* Finds the client in an X-Forwarded-For header. The client can forge the elements before its own address, so
- * the last address that is not a proxy counts. */
+/* Finds the client's address in an X-Forwarded-For header. Each proxy appends the address from which it
+ * received the request, and the client can forge all elements before that. The client is therefore taken to
+ * be the last address in the list that is not a configured proxy. */
 static void read_forwarded_for(struct headers *h, const char *list)
 {
         for (size_t n; list += strspn(list, ", \t"), (n = strcspn(list, ", \t")) > 0; list += n) {

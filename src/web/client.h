@@ -18,10 +18,12 @@ struct client_rules {
 };
 
 struct client {
-        /* The client's address, for the log. This is the proxy's address if the proxy names no client. */
+        /* The client's address, for the log. For a request through a proxy that does not report the client's
+         * address, this is the proxy's address. */
         char address[IP_TEXT];
-        bool trusted;     /* may read without a login */
-        bool forwarded;   /* the request came through a proxy, which need not be a configured one */
+        bool trusted; /* may read without a login */
+        /* the request came through a proxy, whether or not that proxy is listed in the configuration */
+        bool forwarded;
         bool secure;      /* the client uses TLS */
         const char *host; /* the host that the client has asked for, or NULL; valid during the request */
 };

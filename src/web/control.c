@@ -16,9 +16,10 @@ static const char *header(const struct visit *v, const char *name)
         return MHD_lookup_connection_value(v->connection, MHD_HEADER_KIND, name);
 }
 
-/* Returns true if the request comes from the dashboard itself. This prevents cross-site request forgery: a
- * foreign page can make a browser send a form with the cookie, but cannot set these headers. Sec-Fetch-Site
- * is preferred because it also works if a proxy replaces the Host header. */
+/* Returns true if the request comes from the dashboard's own page. This prevents cross-site request forgery:
+ * another site can make a browser submit a form with the session cookie, but cannot set the headers that are
+ * checked here. Sec-Fetch-Site is preferred to comparing Origin with Host, because it also works if a proxy
+ * rewrites the Host header. */
 static bool is_own_page(const struct visit *v)
 {
         const char *site = header(v, "Sec-Fetch-Site"), *origin = header(v, "Origin"), *host = v->client.host;
@@ -83,7 +84,8 @@ static enum MHD_Result carry_out(struct web *w, struct visit *v, const char *url
 {
         if (strcmp(url, "/login") == 0)
                 return log_in(w, v, body);
-        /* A command that has already been sent gets its answer, even if the login has ended since. */
+        /* Check the login only before the command is sent. If `v->question` is set, this call is resuming to
+         * deliver havend's answer, which the user gets even if the login has ended in the meantime. */
         if (!v->question && !identity_is_valid(&v->id))
                 return reply_line(v->connection, MHD_HTTP_UNAUTHORIZED, "log in first");
         if (strcmp(url, "/order") == 0)

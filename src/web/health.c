@@ -109,10 +109,10 @@ static struct health_answer compare_lag(const json_t *copy, const struct lag_lim
                                                            : "asynchronous replica"};
 }
 
-/* Returns true if this is an asynchronous replica that the client accepts. Such a replica serves only clients
- * that state how much lag they accept. For a delayed replica, that limit must be a duration: an amount of
- * data says nothing about the delay, because the replica has already received the changes that it has not
- * applied yet. */
+/* Returns true if `copy` is an asynchronous replica and the request allows such a replica to be used. A
+ * client allows that by giving a limit for the lag. If the replica applies changes with a configured delay,
+ * the limit must be a duration. A limit in bytes or transactions would not detect the delay, because such a
+ * replica receives changes on time and only applies them late. */
 static bool accepts_asynchronous(const json_t *copy, const char *lag, const struct lag_limit *limit)
 {
         return json_is_true(json_object_get(copy, "asynchronous")) && lag &&
@@ -141,7 +141,8 @@ struct health_answer health_of_replica(const json_t *view, const char *group, co
         if (!has_text(copy, "role", "follows") ||
             !(json_is_true(json_object_get(copy, "counts")) || accepts_asynchronous(copy, lag, &limit)))
                 return unavailable("not a synchronous replica");
-        /* The running havend is of an earlier release that reports no lag. */
+        /* A havend of an earlier release, recognized by the missing member "health", does not report the lag.
+         * Accept its synchronous replica, unless the client has given a limit. */
         if (!lag && !json_object_get(view, "health"))
                 return (struct health_answer){MHD_HTTP_OK, "synchronous replica"};
         return compare_lag(copy, &limit);

@@ -22,8 +22,8 @@ static const char *api_token(struct MHD_Connection *c)
         return strncmp(value, ACCOUNT_TOKEN_PREFIX, strlen(ACCOUNT_TOKEN_PREFIX)) == 0 ? value : NULL;
 }
 
-/* Logs a rejected token, with a rate limit. Tokens are rejected without a delay, so a client could otherwise
- * flood the log. */
+/* Logs a rejected token, with a rate limit. Unlike a wrong password, a wrong token is rejected without any
+ * delay, so a client could otherwise flood the log. */
 static void log_rejection(const struct client *client, const char *why)
 {
         static instant period_end;

@@ -5,8 +5,9 @@
 #include "web/session.h"
 
 struct identity {
-        char name[PERSON_NAME];      /* "" for an anonymous request */
-        unsigned long long mark;     /* the result of people_mark() when the request arrived */
+        char name[PERSON_NAME]; /* "" for an anonymous request */
+        /* the fingerprint of the account's credentials (people_mark()) when the request arrived */
+        unsigned long long mark;
         char session[SESSION_TOKEN]; /* the session token; "" for an API token or an anonymous request */
         const char *error;           /* why the API token of the request was rejected, or NULL */
 };

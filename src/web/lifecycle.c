@@ -85,7 +85,9 @@ void lifecycle_core_gone(void)
         char byte;
         ssize_t n = recv(LIFECYCLE_FD, &byte, 1, MSG_DONTWAIT);
 
-        if (n == -1) /* ECONNRESET precedes the last packet if haven-core has left a report unread. */
+        /* If haven-core closed the socket with a report still unread, the first recv() fails with ECONNRESET.
+         * Try again, because a final packet may still be queued. */
+        if (n == -1)
                 n = recv(LIFECYCLE_FD, &byte, 1, MSG_DONTWAIT);
         core_gone = true;
         deadline = n > 0 ? INSTANT_LONG_AGO : instant_add(instant_now(), SUCCESSOR_TIMEOUT);

@@ -1,9 +1,10 @@
-/* How haven-web reports its state to haven-core, and how it hands over to its successor.
+/* How haven-web reports its state to haven-core, and how it hands over to the next haven-web process (its
+ * successor).
  *
  * haven-web sends a packet on descriptor 3 every few seconds: "ok", or the reason why it does not serve all
- * its ports. A packet from haven-core ends haven-web at once. If haven-core closes the descriptor without a
- * packet, a new haven-web is expected. The old process then keeps serving until its successor listens on the
- * same ports. */
+ * its ports. If haven-core sends any packet on that descriptor, haven-web exits at once. If haven-core closes
+ * the descriptor without sending a packet, as in a restart, a new haven-web is expected. The old process then
+ * keeps serving until its successor listens on the same ports. */
 #pragma once
 
 #include <stdbool.h>
@@ -13,7 +14,8 @@
 /* Opens the PID file through which a successor announces itself. Call before dropping privileges. If this
  * call is omitted or fails, the process does not wait for a successor. */
 void lifecycle_open(const char *run_dir);
-/* Logs an error and reports it to haven-core from now on. The first error is kept. */
+/* Logs an error, and sends it to haven-core in place of "ok" in this and all later reports. If there are
+ * several errors, only the first is reported to haven-core. */
 void lifecycle_fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
 /* Tells the previous haven-web that this process serves requests. */
 void lifecycle_ready(void);

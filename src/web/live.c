@@ -10,7 +10,8 @@
 #include <string.h>
 
 #define LISTENERS_MAX 64
-/* Maximum number of unsent events per stream. The dashboard detects lost events by their numbers. */
+/* Maximum number of unsent events per stream. Further events are dropped, which the dashboard detects from
+ * the gap in the event numbers. */
 #define EVENTS_MAX   32
 #define BLOCK        8192
 #define AGAIN        span_ms(500) /* delay before reconnecting to havend */
@@ -30,8 +31,9 @@ struct listener {
         struct MHD_Connection *connection; /* NULL if the slot is free */
         bool asleep;                       /* the connection is suspended, because everything has been sent */
         instant end;
-        struct identity id; /* has no name if the client needs no login */
-        size_t sent;        /* bytes of `queue[0]` that have been sent */
+        /* the login that the stream depends on; its name is empty for a trusted client that needs no login */
+        struct identity id;
+        size_t sent; /* bytes of `queue[0]` that have been sent */
         size_t count;
         struct message *queue[EVENTS_MAX + 1];
         struct message *view; /* the newest unsent status, which is sent after the queue */

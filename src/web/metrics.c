@@ -1,6 +1,7 @@
-/* Converts havend's JSON responses to Prometheus metrics for haven-web. Each state is a separate series with
- * the value 0 or 1, because numeric state codes are hard to use in queries. Label values can come from
- * operators, and are escaped as the format requires. */
+/* Converts havend's JSON responses to Prometheus metrics for haven-web. A value such as a node's state is
+ * exported as one series for each possible state, with the value 0 or 1, because numeric state codes are hard
+ * to use in queries. Label values can contain text that operators have chosen, so they are escaped as the
+ * format requires. */
 #include "web/metrics.h"
 
 #include <stdbool.h>
@@ -141,7 +142,8 @@ static void print_states(const json_t *list, const char *name, const char *what,
         }
 }
 
-/* Calls `each` for every element of the list `key` in each of `outer`. */
+/* For each object in the array `outer`, calls `each` with that object and every element of its array member
+ * `key`. */
 static void for_inner(const json_t *outer, const char *key, void each(const json_t *, const json_t *, FILE *),
                       FILE *to)
 {
@@ -397,7 +399,8 @@ static bool has_state(const json_t *object, const char *state)
         return strcmp(text(object, "state"), state) == 0;
 }
 
-/* The functions below return a negative value if the series is absent. */
+/* Returns 1 if the real server is healthy, and 0 if it is down. This function and the other server_*()
+ * functions below return a negative value if the value is unknown; the series is then omitted. */
 static double server_up(const json_t *server)
 {
         const json_t *checks = json_object_get(server, "checks");
@@ -407,7 +410,8 @@ static double server_up(const json_t *server)
                 return -1;
         if (!has_state(server, "drained"))
                 return !has_state(server, "down");
-        /* The state "drained" hides the server's health, so derive it from the checks. */
+        /* A drained server has the state "drained" whether or not it is healthy, so derive its health from
+         * its checks. */
         for (size_t i = 0; i < json_array_size(checks); i++) {
                 if (has_state(json_array_get(checks, i), "down"))
                         return 0;
@@ -489,8 +493,8 @@ static void print_servers(const json_t *directors, FILE *to)
         }
 }
 
-/* Prints the arbiter's metrics. Only an arbiter that holds a vote is contacted continuously, so other types
- * have none. */
+/* Prints the metrics of the arbiter (quorum tiebreaker). They exist only for the types witness, disk and
+ * etcd, because only those are contacted continuously. */
 static void print_arbiter(const json_t *view, FILE *to)
 {
         const json_t *quorum = json_object_get(view, "quorum");

@@ -1,5 +1,5 @@
-/* The page: its files, each under its name, its address and its type. Read by the assembler, which takes them in, and by
- * C. */
+/* The list of the dashboard's files, as PAGE_FILE(symbol name, URL path, file in page/, content type).
+ * page_files.S includes the list to embed the files, and page.c includes it to build its table. */
 PAGE_FILE(index, "/", "index.html", "text/html; charset=utf-8")
 PAGE_FILE(style, "/page/page.css", "page.css", "text/css; charset=utf-8")
 PAGE_FILE(well, "/page/well.svg", "well.svg", "image/svg+xml")

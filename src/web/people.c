@@ -19,7 +19,9 @@
 
 #define PEOPLE_MAX 256
 #define TRIED_MAX  4 /* maximum concurrent verifications; each needs some memory and a whole CPU */
-#define WRONG_S    1 /* delay after a wrong password, during which its verification slot stays occupied */
+/* seconds to delay the answer to a wrong password; the attempt counts against TRIED_MAX meanwhile, which
+ * slows down guessing */
+#define WRONG_S 1
 
 struct person {
         char name[PERSON_NAME];
@@ -120,8 +122,9 @@ static bool is_right(const char *hash, const char *password)
                sodium_memcmp(again, hash, strlen(hash)) == 0;
 }
 
-/* Returns the password hash of an account. For an unknown name, computes a dummy hash and returns one that
- * matches no password, so that the response time does not reveal which names exist. */
+/* Returns the password hash of an account. If there is no such account or it has only an API token, returns a
+ * hash that matches no password. In that case a dummy hash is computed first, so that the response time does
+ * not reveal which accounts exist. */
 static const char *hash_of(const char *name, char made[static crypto_pwhash_STRBYTES])
 {
         const struct person *p = find(name);

@@ -18,6 +18,7 @@ const char *people_find_token(const char *token);
 
 /* Starts verifying a password in a child process, because password hashing is deliberately slow. Returns a
  * descriptor on which one line of JSON arrives, {"ok": true} if the password is correct. On failure, returns
- * a negative errno; -EAGAIN means that too many verifications are in progress. A failed login is logged with
- * the address `client`, even if nobody reads the answer. */
+ * a negative errno; -EAGAIN means that too many verifications are in progress. The child process itself logs
+ * a failed login, with the address `client`, so the failure is logged even if the client disconnects before
+ * the answer. */
 int people_try(const char *name, const char *password, const char *client);

@@ -17,8 +17,8 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-/* Polling interval. Certificates are often replaced by changing a symbolic link, which a watch on the file
- * would not report. */
+/* Polling interval. The files are polled rather than watched with inotify, because certificates are often
+ * replaced by changing a symbolic link, which a watch on the file would miss. */
 #define LOOK_MS 2000
 
 /* The file attributes by which a change is detected. */
@@ -56,8 +56,9 @@ static size_t read_file(const char *path, struct secret_news *news)
         return news->error ? 0 : (size_t)n;
 }
 
-/* Drops every capability except one for reading files. capset(2) drops nothing if it is asked to keep a
- * capability that the process lacks, and containers usually grant CAP_DAC_OVERRIDE but not CAP_DAC_READ_SEARCH. */
+/* Drops all capabilities except one that allows reading any file. CAP_DAC_READ_SEARCH is preferred, but
+ * containers usually grant only CAP_DAC_OVERRIDE. The function must choose a capability that the process
+ * really has, because otherwise capset(2) would fail and drop nothing. */
 static void keep_reading(void)
 {
         struct __user_cap_header_struct header = {.version = _LINUX_CAPABILITY_VERSION_3};

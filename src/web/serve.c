@@ -20,17 +20,20 @@
 #include <unistd.h>
 
 #define CONNECTION_MEMORY                                                                                    \
-        32768 /* holds the request headers, with the cookies of other applications on the host */
+        32768 /* bytes per connection; must hold all request headers, including the cookies of other applications on the same host */
 #define PATIENCE_S 5U
-/* Time allowed to finish requests during a handover. It is longer than a health check waits for havend. */
+/* Time allowed to finish the current requests when a new haven-web takes over. It is longer than the timeout
+ * for which a health endpoint waits for havend. */
 #define DRAIN span_ms(1500)
-/* Maximum wait for the users file at startup, so that a hung read does not block load balancers. */
+/* Maximum time to wait for the users file at startup. If reading the file hangs, health checks from load
+ * balancers must still be answered. */
 #define MEET_MS 1000
 
 /* Connection limits for each listening socket. Further connections are closed at once. */
 static const struct limits {
-        unsigned most, from_one;                      /* in total, and from one client address */
-} plain_limits = {1000, 200}, tls_limits = {200, 50}; /* a TLS connection takes a hundred times the memory */
+        unsigned most, from_one; /* in total, and from one client address */
+        /* the TLS limits are lower, because a TLS connection needs about a hundred times as much memory */
+} plain_limits = {1000, 200}, tls_limits = {200, 50};
 
 /* Appends to the request body, and discards what does not fit. A full buffer marks the body as too large. */
 static void take_body(struct visit *v, const char *data, size_t n)
@@ -46,7 +49,9 @@ static enum MHD_Result on_request(void *user, struct MHD_Connection *c, const ch
 {
         struct visit *v = *begun;
 
-        if (!v) { /* Only the headers have arrived. A response at this point would close the connection. */
+        /* This is the first call for the request, when only the headers have arrived. Do not respond yet,
+         * because libmicrohttpd would then close the connection. */
+        if (!v) {
                 *begun = v = calloc(1, sizeof(*v));
                 if (!v)
                         return MHD_NO;
@@ -158,8 +163,8 @@ static int next_timeout(struct server *s)
         return soonest;
 }
 
-/* Applies the new contents of one file. A certificate and its key arrive separately, so they may briefly not
- * match. */
+/* Applies the new contents of the certificate, key or users file. A new certificate and its key arrive in
+ * separate messages, so the pair may briefly not match. The previous certificate then stays in use. */
 static void take_secret(struct server *s, const struct secret_news *news)
 {
         static char *certificate, *key;
@@ -199,8 +204,9 @@ static void take_secret(struct server *s, const struct secret_news *news)
         }
 }
 
-/* Applies all pending file changes. Returns false if the helper has exited, because this unprivileged process
- * cannot start another. */
+/* Applies all pending changes of the certificate, key and users files. Returns false if the root helper that
+ * reads them has exited. haven-web must then exit too, because it has dropped the privileges that it would
+ * need to start another helper. */
 static bool take_secrets(struct server *s)
 {
         static struct secret_news news;
@@ -213,9 +219,9 @@ static bool take_secrets(struct server *s)
         return n == -EAGAIN || n == -EINTR;
 }
 
-/* Waits for the users file before serving requests. A saved session is valid only if its account is
- * unchanged, so it would otherwise be rejected until the file was read. Returns false if the helper has
- * exited. */
+/* Waits until the users file has been read, before any request is served. Sessions restored from the previous
+ * haven-web are checked against the accounts, so they would be rejected until then. Returns false if the
+ * helper that reads the file has exited. */
 static bool meet(struct server *s)
 {
         struct pollfd news = {.fd = s->secrets, .events = POLLIN};
@@ -252,7 +258,8 @@ static bool has_connections(const struct server *s)
         return false;
 }
 
-/* Leaves new connections to the successor, and completes the requests that were already accepted. */
+/* Stops accepting connections, which go to the new haven-web instead, and finishes the requests that were
+ * already accepted. */
 static void drain(struct server *s, struct pollfd *fds)
 {
         instant end = instant_add(instant_now(), DRAIN);

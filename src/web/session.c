@@ -18,7 +18,8 @@
 #define SESSIONS_MAX 64
 #define IDLE         span_s(3600L)
 #define LONGEST      span_s(12 * 3600L)
-/* Browsers accept a cookie with this prefix only over TLS, and only for this exact host. */
+/* The base of the cookie name. Browsers accept a cookie whose name begins with "__Host-" only over TLS, and
+ * only for this exact host. */
 #define COOKIE "__Host-haven"
 #define BOOT   "/proc/sys/kernel/random/boot_id"
 
@@ -29,7 +30,9 @@ static struct kept {
         struct session session[SESSIONS_MAX];
 } kept = {.format = "logins1"};
 static struct session *const sessions = kept.session;
-/* Each server has its own cookie, because one reverse proxy can offer several nodes under one host name. */
+/* The name of the session cookie. session_open() appends a suffix that is unique to this node, because a
+ * reverse proxy can serve several nodes under one host name, and their cookies must not overwrite each
+ * other. */
 static char cookie[32] = COOKIE;
 static char path[PATH_SIZE];
 static int file = -1; /* -1 if sessions are not saved, and so end with this process */
@@ -116,7 +119,9 @@ struct session *session_of(struct MHD_Connection *c)
 {
         struct session *s = session_find(MHD_lookup_connection_value(c, MHD_COOKIE_KIND, cookie));
 
-        if (!s) /* Also accept the cookie name of an earlier release, for a login from before an upgrade. */
+        /* Also accept the cookie name without a suffix, which earlier releases used, so that logins survive
+         * an upgrade. */
+        if (!s)
                 s = session_find(MHD_lookup_connection_value(c, MHD_COOKIE_KIND, COOKIE));
         if (s) {
                 s->used_us = instant_now().us;

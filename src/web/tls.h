@@ -6,8 +6,9 @@
 
 #include <microhttpd.h>
 
-/* Installs a certificate chain and its key, both in PEM format. No TLS handshake succeeds until the first
- * call has. On failure, keeps the previous certificate, writes the reason to `why` and returns false. */
+/* Installs a certificate chain and its key, both in PEM format. TLS handshakes fail until this function has
+ * succeeded once. On failure, keeps the previous certificate, writes the reason to `why` and returns
+ * false. */
 bool tls_take(const char *certificate, const char *key, char *why, size_t size);
 bool tls_ready(void);
 /* The callback for MHD_OPTION_HTTPS_CERT_CALLBACK. That callback has no user pointer, so this module keeps

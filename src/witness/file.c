@@ -30,8 +30,9 @@
 #define FILE_HASH    WITNESS_FILE_HASH
 #define FILE_BYTES   WITNESS_FILE_BYTES
 
-/* Returns the file name relative to the working directory. The unprivileged user may lack permission to
- * traverse the parent directories. */
+/* Returns the name of the cluster's state file, relative to the working directory, which is the state
+ * directory. An absolute path might not work, because the unprivileged user may lack permission to traverse
+ * the parent directories. */
 static const char *file_name(const struct served *s, char name[static WITNESS_FILE_NAME])
 {
         snprintf(name, WITNESS_FILE_NAME, "%s.witness", s->name);

@@ -214,7 +214,9 @@ static int start(struct witness_process *p)
         if (error)
                 log_error("%s: %s", p->state_dir, strerror(-error));
         if (!error)
-                error = open_api(p); /* Needs root, which owns the run directory. */
+                /* Do this before dropping privileges, because only root can create the socket in the run
+                 * directory. */
+                error = open_api(p);
         if (!error)
                 error = witness_listen(p);
         if (!error)

@@ -23,8 +23,9 @@ static const char *advice(enum packet_refusal why)
                        : "";
 }
 
-/* Counts a rejected packet, and logs the first one for each reason. A wrong cluster name or key can be
- * diagnosed only on this machine. */
+/* Counts a rejected packet, and logs the first one for each reason. The log matters because a node whose
+ * cluster name or key is wrong gets no normal answer, so the operator must look for the cause on this
+ * machine. */
 static void refuse(struct witness_process *p, enum packet_refusal why, const struct sockaddr *from)
 {
         struct witness_refused *r = &p->refused[why];
@@ -37,9 +38,11 @@ static void refuse(struct witness_process *p, enum packet_refusal why, const str
                             advice(why));
 }
 
-/* Answers a request that has the name of a served cluster but an unknown key. The reply is an empty body
- * under this witness's key, so the node sees an unknown key too. The reply is shorter than the request, and
- * is never answered itself. */
+/* Answers a request that names a served cluster but is encrypted with an unknown key. The reply is an empty
+ * body that is encrypted with this witness's key. A node that lacks this key cannot decrypt the reply, and so
+ * learns that the keys differ. A node that has it as its other key, during a key rotation, ignores the reply.
+ * The reply cannot be abused for a flood: it is shorter than the request, is rate-limited, and is never
+ * answered itself. */
 static void send_key_notice(struct served *s, uv_udp_t *udp, const struct sockaddr *to, size_t request_size)
 {
         uint8_t packet[PACKET_HEADER + PACKET_TAG];
@@ -102,8 +105,9 @@ static void note_change(const struct served *s)
                 log_info("%s: this witness voted for a node in leader election %u", s->name, is->term);
 }
 
-/* Encodes and encrypts the answer. It may be sent later, which only makes the times in it more
- * conservative. */
+/* Encodes and encrypts the answer, and stores it in `s->answer`. The answer may be sent only later, after the
+ * state has been saved. That delay is safe: the answer then understates the time since the last lease
+ * renewal, so the node waits longer than necessary. */
 static void answer_make(struct witness_process *p, struct served *s, uv_udp_t *udp, const struct sockaddr *to,
                         const struct witness_answer *a)
 {
@@ -128,8 +132,9 @@ static void answer_send(struct served *s)
                 (void)uv_udp_try_send(s->answer.udp, &buffer, 1, (struct sockaddr *)&s->answer.to);
 }
 
-/* Reports a storage error instead of an answer whose state could not be saved. Sequence number 0 matches no
- * request, so this reply promises nothing. */
+/* Sends the node an error reply instead of the prepared answer, because the state that the answer depends on
+ * could not be saved. The reply has sequence number 0, which matches no request, so the node cannot mistake
+ * it for a vote. */
 static void send_storage_notice(struct served *s, int error)
 {
         const struct witness_answer notice = {
@@ -233,8 +238,9 @@ static void on_packet(uv_udp_t *udp, ssize_t n, const uv_buf_t *buffer, const st
                 return;
         }
         struct served *s = find(p, packet, (size_t)n);
-        /* For an unknown cluster, try the first cluster's key to get the precise reason, which need not be
-         * the cluster name. */
+        /* If the packet is for no known cluster, still pass it to seal_open() with the first cluster's key,
+         * only to learn why it is rejected. The reason may be something other than a wrong cluster name, such
+         * as an invalid header. */
         enum packet_refusal why =
                 seal_open(s ? &s->seal : &p->served[0].seal, packet, (size_t)n, p->body, &length);
         if (why == PACKET_ACCEPTED)

@@ -14,11 +14,12 @@
 
 #include <uv.h>
 
-/* Requests per second and cluster. Sixteen nodes with the fastest heartbeat timing send fewer. */
+/* Rate limit: the requests per second that are served for each cluster. Even sixteen nodes with the fastest
+ * heartbeat timing stay below it. */
 #define WITNESS_RATE  500
 #define WITNESS_BURST 200
 
-#define WITNESS_KEY_NOTICES 32 /* Replies about an unknown key, per second and cluster. */
+#define WITNESS_KEY_NOTICES 32 /* Maximum number of "unknown key" replies per second for each cluster. */
 
 /* The packets that were rejected for one reason. */
 struct witness_refused {
@@ -122,7 +123,8 @@ void witness_file_save(struct witness_process *p, struct served *s,
 
 /* Starts the periodic write test of the state directory. */
 void witness_storage_check_start(struct witness_process *p);
-/* Waits for a running test and stops the timer. The event loop must run once more. */
+/* Waits for a running write test to finish, and closes the timer. Afterwards the event loop must run once
+ * more, so that libuv can complete the close. */
 void witness_storage_check_stop(struct witness_process *p);
 /* Returns 0 if a vote could be stored at present, and otherwise a negative errno. */
 int witness_storage_error(const struct witness_process *p, instant now);

@@ -12,7 +12,8 @@
 #include <unistd.h>
 
 #define PAUSE_NS 200000000L
-/* Attempts for fence-peer: ten minutes. After that, haven-data itself resumes I/O when that is safe. */
+/* Number of attempts to get a reply to fence-peer, which take ten minutes in total. If this program then
+ * gives up, I/O stays suspended until haven-data finds it safe to run `drbdadm resume-io`. */
 #define TRIES     3000
 #define TELLS     10 /* Attempts for a notification, which needs no reply. */
 #define NOT_KNOWN 1

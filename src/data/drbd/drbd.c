@@ -33,7 +33,7 @@ struct drbd {
         uint64_t frozen_since; /* Start of a needless I/O suspension without a handler request, or 0. */
 
         bool adjust;             /* The kernel uses an outdated configuration. */
-        bool probed;             /* The backing disk was probed, so the next four fields are valid. */
+        bool probed;             /* get-gi has read the metadata, so the next four fields are valid. */
         bool made;               /* The disk has DRBD metadata. */
         bool fresh;              /* The disk was never synchronized. */
         bool holds;              /* The disk was never synchronized, but contains data. */
@@ -161,7 +161,8 @@ static struct drbd_wish wish_of(const struct data *d, enum data_goal goal)
                            d->want.owner == m->at.peer && d->want.set >> d->settings.self & 1};
 }
 
-/* Replies to fence-peer requests. K2: DRBD may continue alone only after the cluster has committed that. */
+/* Replies to fence-peer requests, in which DRBD asks whether it may continue without the peer. It may do so
+ * only after the cluster has committed the peer's removal from the synchronous set (K2). */
 static void answer(struct data *d, struct drbd *m)
 {
         struct drbd_wish wish = wish_of(d, d->want.goal);
@@ -187,8 +188,9 @@ static void answer(struct data *d, struct drbd *m)
                 m->frozen_since = data_now_ms();
 }
 
-/* Classifies a disk that was never synchronized. It has data if it was written before DRBD was set up, or if
- * the first promotion was interrupted after writing the marker but before recording a generation. */
+/* Returns whether a disk that DRBD has never synchronized has data. It does if it was written before DRBD was
+ * set up, or if the first promotion was interrupted after haven had written its marker file but before it had
+ * recorded DRBD's data generation. */
 static enum data_copy fresh_copy(const struct data *d, const struct drbd *m)
 {
         bool begun = data_memory_knows(&d->memory) && d->memory.note[0] == '\0';
@@ -238,9 +240,10 @@ static void tell_peer(struct data *d, const struct drbd *m)
         f->behind_bytes = m->now.missing;
 }
 
-/* Handles a failed disk. K7: the disk could return unchanged and look up to date, so its marker is voided.
- * K5: DRBD would keep serving from the peer's disk, but the node gives up the primary role. Otherwise it
- * could later remove the only remaining copy from the synchronous set. */
+/* Handles a failed disk. The data is marked as invalid, because the disk could come back with its old
+ * contents and look up to date (K7). A primary also gives up its role (K5), although DRBD could keep serving
+ * from the peer's disk. Otherwise this node could later remove the peer, which has the only remaining copy,
+ * from the synchronous set. */
 static void lose_disk(struct data *d, const struct drbd *m)
 {
         if (!d->memory.unproven && data_memory_knows(&d->memory))
@@ -279,8 +282,8 @@ static void look(struct data *d)
                 d->is = m->last;
         }
         drbd_refusal_look(d, &m->refusal, m->at.minor, peer_name(d), is_linked(m));
-        /* Report the epoch early if the data is usable, because the cluster may have to remove the peer from
-         * the synchronous set before DRBD can be promoted. */
+        /* If the data is usable, report the epoch even before the promotion, because DRBD may not be
+         * promotable until the cluster has removed the peer from the synchronous set. */
         if (d->is.role != DATA_ROLE_LEADER && d->is.data == DATA_COPY_FOUND && is_given(d))
                 d->is.epoch = d->want.epoch;
 }
@@ -349,8 +352,9 @@ static const char *last_words(struct data_job *job)
         return line ? line + 1 : job->said[0] ? job->said : "no error output";
 }
 
-/* Sets m->holds if a disk that was never synchronized has data from before DRBD. The device can be up after a
- * restart of haven-data. Returns false if the disk is unreadable, so that it is not reported as empty. */
+/* Sets m->holds if a disk that DRBD has never synchronized has older data on it. The check is skipped if the
+ * device is already up and DRBD may have written to the disk. Returns false if the disk is unreadable, so
+ * that it is not reported as empty. */
 static bool find_earlier_data(struct data *d, struct drbd *m)
 {
         bool receives = is_linked(m) && m->now.peer_disk > DRBD_INCONSISTENT;
@@ -462,7 +466,7 @@ static enum data_step prepare(struct data *d, struct drbd *m)
                 data_text(d, "creating DRBD metadata on the empty disk %s", d->settings.disk);
                 return start(d, argv, "create-md");
         }
-        m->probed = false; /* An operator may create the metadata manually. */
+        m->probed = false; /* Probe again: an operator may create the metadata manually. */
         if (blank < 0)
                 data_text(d, "cannot read %s: %s", d->settings.disk, data_error_text(-blank));
         else if (data_memory_knows(&d->memory))
@@ -502,7 +506,7 @@ static bool is_early(uint64_t *next, unsigned pause)
 
 static enum data_step promote(struct data *d, struct drbd *m, enum drbd_deed deed)
 {
-        if (m->refused >= TRIES) { /* K5: the next attempt needs a new epoch. */
+        if (m->refused >= TRIES) { /* End the epoch; the cluster must reassign the group (K5). */
                 m->refused = 0;
                 data_lead_failed(d);
                 return DATA_FAILED;
@@ -533,7 +537,8 @@ static enum data_step rest(struct data *d, struct drbd *m)
 
         if (m->now.disk >= DRBD_INCONSISTENT && has_changed(m))
                 return order(d, "get-gi", NULL);
-        /* A short resynchronization finished while this node was still in the synchronous set. */
+        /* The data was marked as invalid, but DRBD has resynchronized it so quickly that this node never left
+         * the synchronous set. Mark the data as valid again. */
         if (d->memory.unproven && !m->now.primary && is_linked(m) && m->now.disk == DRBD_UP_TO_DATE &&
             d->want.set >> d->settings.self & 1)
                 data_copy_restore(d);
@@ -608,8 +613,9 @@ static enum data_step carry_out(struct data *d, struct drbd *m, const struct drb
         return order(d, deeds[plan->deed].word, deeds[plan->deed].option);
 }
 
-/* Enters a new epoch on a device that stayed primary while haven was not running. DRBD must already be
- * waiting for the peer if the new epoch requires that. */
+/* Records a new epoch on a device that stayed primary while haven was not running. If the peer is synchronous
+ * in that epoch, DRBD must be connected to it or have suspended I/O. Otherwise DRBD is acknowledging writes
+ * that the peer lacks, and the node gives up the primary role. */
 static enum data_step enter_next(struct data *d, const struct drbd *m, const struct drbd_wish *w)
 {
         if (!w->alone && m->now.link != DRBD_LINKED && !m->now.frozen) {
@@ -649,7 +655,8 @@ static enum data_step act(struct data *d, enum data_goal goal)
                 return order(d, "adjust", NULL);
         if ((!m->now.known || m->fresh) && !m->probed && data_now_ms() < m->probe_next)
                 return DATA_FAILED; /* The status text already has the reason. */
-        /* The metadata is at the end of the disk, and must be moved there after the disk was enlarged. */
+        /* DRBD expects its metadata at the end of the disk. check-resize moves it there if the disk has
+         * grown. */
         if (!m->probed && !m->now.known && !m->searched)
                 return order(d, "check-resize", NULL);
         if (!m->probed && (!m->now.known || m->now.disk >= DRBD_INCONSISTENT))

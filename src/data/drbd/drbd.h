@@ -62,12 +62,18 @@ struct drbd_wish {
         bool alone; /* The cluster has committed the peer's removal from the synchronous set. */
         /* The peer was removed because its node is unreachable, but DRBD still considers it connected. */
         bool dropped;
-        bool chosen;  /* Promote with the local data, even if DRBD does not consider it up to date. */
-        bool unasked; /* I/O is suspended, but no fence-peer handler has asked for some time. */
-        bool lost;    /* Copy of `lost` in struct data_want. */
+        bool chosen; /* Promote with the local data, even if DRBD does not consider it up to date. */
+        /* I/O is suspended, but no fence-peer request has been pending for some time. No handler will resume
+         * I/O, so haven-data has to. */
+        bool unasked;
+        /* The group is being stopped on this node, so writes that wait for the peer may fail (`lost` in
+         * struct data_want). */
+        bool lost;
         /* The next two fields apply to a replica. */
-        bool yields;  /* There is a split brain, and the peer owns the group. */
-        bool counted; /* The peer owns the group, and this node is still in the synchronous set. */
+        /* There is a split brain, and the peer runs the group, so this node must give up its own writes. */
+        bool yields;
+        /* The peer runs the group, and the cluster still counts this node as a synchronous replica. */
+        bool counted;
 };
 
 enum drbd_deed {
@@ -102,8 +108,9 @@ enum {
         DRBD_NOT_KNOWN = 1, /* DRBD keeps I/O suspended, or refuses the promotion. */
         DRBD_COUNTS_NOT = 4 /* The peer's data is outdated. */
 };
-/* Returns the reply to a fence-peer request. `entered` means that this node has entered the epoch in which it
- * is to be the primary, and has not left it. */
+/* Returns the reply to a fence-peer request, as one of the constants above. `entered` means that this node
+ * has recorded the start of its promotion for the current epoch (data_lead_begin()), and that this epoch has
+ * not ended since. */
 int drbd_answer(const struct drbd_state *s, const struct drbd_wish *w, bool entered);
 
 /* Input for generating DRBD's resource file (file.c). */
@@ -206,7 +213,8 @@ enum data_step drbd_keep(struct data *d, struct drbd_keep *k, bool invalidated);
 void drbd_keep_take(struct data *d, struct drbd_keep *k, uint64_t differs);
 /* Returns true if a snapshot of this node's current data exists. */
 bool drbd_is_kept(const struct data_memory *m);
-/* Forgets the recorded snapshot. Called while the device is writable, because the snapshot lacks the new
+/* Removes the snapshot's name from the state file, so that the next split brain gets a new snapshot. The
+ * snapshot itself is not deleted. Called while the device is writable, because the snapshot lacks the new
  * writes. */
 void drbd_keep_again(struct data *d);
 

@@ -32,8 +32,8 @@ bool drbd_is_kept(const struct data_memory *m)
         return strchr(m->note, KEPT) != NULL;
 }
 
-/* DRBD keeps the same data generation until the peer reconnects, so the generation alone does not show that
- * the snapshot is outdated. */
+/* The snapshot must be forgotten explicitly. DRBD keeps the same data generation until the peer reconnects,
+ * so comparing generations would not reveal that the device was written after the snapshot was taken. */
 void drbd_keep_again(struct data *d)
 {
         char *snapshot = strpbrk(d->memory.note, (char[]){KEPT, BEGUN, '\0'});
@@ -60,7 +60,8 @@ static void note_kept(struct data *d, struct drbd_keep *k)
         char *snapshot = strchr(d->memory.note, BEGUN);
 
         k->told = false;
-        if (snapshot == NULL) /* The device was written in the meantime. */
+        /* The device was written in the meantime, so the snapshot is already outdated. */
+        if (snapshot == NULL)
                 return;
         *snapshot = KEPT;
         data_memory_save(&d->settings, &d->memory);

@@ -47,8 +47,10 @@ static struct drbd_plan take(const struct drbd_state *s, const struct drbd_wish 
                                          "waiting to become primary until the other node connects or the cluster stops counting that node as a synchronous replica");
         if (s->disk >= DRBD_CONSISTENT)
                 return do_it(DRBD_PRIMARY);
-        /* A forced promotion changes the disk state and the data generation. During a handshake, the nodes would compare
-         * different versions of them, and both could become the source of the resynchronization. */
+        /* The promotion must be forced, which changes the disk state and the data generation. If DRBD is
+         * trying to connect, disconnect first. During a handshake, the two nodes could otherwise compare
+         * values from before and after the change, and each could decide to be the source of the
+         * resynchronization. */
         return do_it(s->link == DRBD_SEEKING ? DRBD_CUT : DRBD_PRIMARY_CHOSEN);
 }
 

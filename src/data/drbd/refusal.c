@@ -31,8 +31,8 @@ void drbd_refusal_open(struct drbd_refusal *r)
                 (void)lseek(r->log, 0, SEEK_END);
 }
 
-/* DRBD 8.4 begins a message with "block drbd0: " or "drbd files: ", DRBD 9 with "drbd files/0 drbd0 beta: " or
- * "drbd files beta: ". */
+/* Returns true if a kernel message is about this device. DRBD 8.4 begins a message with "block drbd0: " or
+ * "drbd files: ", DRBD 9 with "drbd files/0 drbd0 beta: " or "drbd files beta: ". */
 static bool is_about(const char *message, const char *resource, unsigned minor)
 {
         char prefix[DATA_NAME + 16];

@@ -76,8 +76,9 @@ static unsigned find_version(void)
         return version;
 }
 
-/* Chooses the last other node in the list as the peer. A node that was removed from the group stays in the
- * list while the primary still waits for it, and its replacement is listed after it. */
+/* Chooses the other named node with the highest index as the peer. A node that was removed from the group
+ * stays named while the primary still waits for it. The choice assumes that its replacement has a higher
+ * index. */
 static void find_peer(const struct data *d, struct drbd_setup *m)
 {
         m->peer = DATA_NOBODY;

@@ -142,7 +142,7 @@ bool drbd_generations_read(const char *text, uint64_t ret_generation[static DRBD
                 if (strspn(text, "0123456789ABCDEFabcdef") != 16 || text[16] != ':')
                         return false;
                 ret_generation[i] =
-                        /* The lowest bit only shows that the device was primary. */
+                        /* Ignore the lowest bit, which only shows that the device was primary. */
                         strtoull(text, &end, 16) & ~UINT64_C(1);
                 text = end + 1;
         }

@@ -9,7 +9,7 @@
 
 #define SPARE (16U << 20) /* Added to every snapshot for LVM's metadata and for rounding to extents. */
 
-/* The prefix of a device mapper UUID identifies the subsystem that created the device. */
+/* A logical volume is a device mapper device whose UUID begins with "LVM-". */
 bool drbd_volume_find(const char *disk, struct stat *ret_at)
 {
         char path[64], text[8] = "";

@@ -1,9 +1,10 @@
 /* Creates and repairs haven's MariaDB accounts. The accounts of a node can log in only from that node. SQL
  * statements contain the hash of the password, never the password itself.
  *
- * Earlier releases create, lock and unlock only accounts with the host '%', and the server would prefer a
- * restricted account to these. Accounts with the host '%' are therefore kept until all nodes are known to
- * work without them. */
+ * Earlier haven releases create, lock and unlock only accounts with the host '%'. If an account that is
+ * restricted to one host existed as well, the server would use that account instead, and the earlier release
+ * could not lock it. The accounts therefore keep the host '%' until all nodes are known to support restricted
+ * accounts. */
 #include "data/mariadb/accounts.h"
 #include "data/mariadb/hash.h"
 #include "data/mariadb/mariadb.h"
@@ -14,7 +15,8 @@
 #include <string.h>
 
 #define CHECK_MS 3000
-/* Delay before admitting a host name. A refusal for an outdated password ends sooner. */
+/* How long a node must be refused under a host name before that name is admitted. A refusal can also be
+ * caused by an outdated password, but then it ends sooner. */
 #define NAMED_MS   5000
 #define UNBLOCK_MS 20000
 #define HOSTS_MAX  2
@@ -98,8 +100,9 @@ static bool is_intact(const struct pass *p, const struct account *a, MYSQL_ROW r
                 (row[COLUMN_UNLOCKED][0] == '1' && atoi(row[COLUMN_TABLES]) >= 1 + (m->recovery[0] != '\0')));
 }
 
-/* Returns false if the account table is empty, as it is while a dump is being restored. A dump creates the
- * table first and fills it afterwards, and a row that is added in between can make the restore fail. */
+/* Must be called before an account is changed. Returns false if no change may be made because the account
+ * table is empty, as it is while a dump is being restored. A dump creates the table first and fills it
+ * afterwards, and a row that is added in between can make the restore fail. */
 static bool begin_changes(struct pass *p)
 {
         struct maria *m = maria_of(p->d);
@@ -171,7 +174,8 @@ static bool is_needed(const struct data *d, MYSQL_ROW row)
         return false;
 }
 
-/* Drops the accounts of former nodes, and the accounts that an earlier release created for any host. */
+/* Drops the accounts of former nodes, and the accounts whose host is not in use. The latter include the
+ * accounts for any host ('%') once the accounts are restricted. */
 static bool drop_unneeded(struct pass *p)
 {
         char user[3 * MARIA_HOST], host[3 * MARIA_HOST];
@@ -266,8 +270,9 @@ bool maria_make_accounts(struct data *d)
                correct_accounts(d, false, &created);
 }
 
-/* A node that has just disconnected holds no lock at all, and must not be mistaken for a node of an earlier
- * release. */
+/* A node of the current release holds its MARIA_NARROW lock, and a node of an earlier release holds only its
+ * MARIA_CLONE lock. A node that holds neither has just disconnected, and must not be mistaken for a node of
+ * an earlier release. */
 bool maria_accounts_prepare_copy(struct data *d, uint8_t node)
 {
         struct maria *m = maria_of(d);
@@ -383,12 +388,14 @@ static bool parse_host(unsigned code, const char *message, char host[static MARI
         if (at == NULL || (at = strstr(at, before)) == NULL)
                 return false;
         at += strlen(before);
-        size_t n = strspn(at, "abcdefghijklmnopqrstuvwxyz0123456789.:-"); /* Excludes wildcards. */
+        /* The character set excludes the wildcards % and _. */
+        size_t n = strspn(at, "abcdefghijklmnopqrstuvwxyz0123456789.:-");
         return n > 0 && at[n] == '\'' && text_format(host, MARIA_HOST, "%.*s", (int)n, at) == n;
 }
 
-/* MariaDB cannot bind its replication connection to an address, so the routing table of the replica decides where the
- * connection comes from. The replica's server, which was reached at the node's own address, reports that source. */
+/* MariaDB cannot bind its replication connection to an address, so the replica's routing table decides where
+ * the connection comes from. That source address appears in the replica's error message. The message can be
+ * trusted, because haven-data has read it from the server at the node's configured address. */
 void maria_accounts_refused(struct data *d, uint8_t node, unsigned code, const char *message)
 {
         struct maria *m = maria_of(d);
@@ -396,7 +403,8 @@ void maria_accounts_refused(struct data *d, uint8_t node, unsigned code, const c
         char host[MARIA_HOST];
         struct ip ip;
 
-        /* Caused by max_connect_errors, for example after many TCP health checks. */
+        /* The server blocks a host after max_connect_errors interrupted connections, for example from TCP
+         * health checks. */
         if (code == HOST_BLOCKED)
                 maria_do(m, "flush local hosts");
         if ((code != ACCESS_DENIED && code != HOST_NOT_ALLOWED) || !parse_host(code, message, host) ||

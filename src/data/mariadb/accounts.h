@@ -5,9 +5,10 @@
 
 #define MARIA_HOST 256
 
-/* Name of user locks on the primary. A replica holds MARIA_NARROW followed by its node name, to show that it
- * supports accounts that are restricted to one host. The primary holds MARIA_NARROW itself while its accounts
- * are restricted. */
+/* Name of the user locks (GET_LOCK) on the primary with which the nodes agree on restricting haven's accounts
+ * to the nodes' addresses. A replica holds the lock MARIA_NARROW followed by its node name, to show that its
+ * haven release supports restricted accounts. The primary holds the lock MARIA_NARROW itself while its
+ * accounts are restricted. */
 #define MARIA_NARROW "haven:narrow:"
 
 struct maria_accounts {
@@ -17,9 +18,11 @@ struct maria_accounts {
         unsigned error;        /* Error code of the last repair; 0 if it succeeded. */
         bool any_host; /* The accounts have the host '%', which nodes of an earlier release require. */
         struct {
-                /* Source of the node's replication connection; "" if that is the node's own address. */
+                /* Address or host name from which the node's replication connection comes; "" if that is the
+                 * node's configured address. */
                 char host[MARIA_HOST];
-                /* Since when the node has been refused under an unexpected host; 0 if it is not refused. */
+                /* Time since which the node has been refused because it connects from an unexpected host; 0
+                 * if it is not refused. */
                 uint64_t named_since;
         } source[DATA_NODES_MAX];
 };
@@ -33,9 +36,11 @@ void maria_accounts_repair(struct data *d);
 /* Unlocks the account with which `node` acknowledges commits, and locks those of the other nodes. Returns
  * false and sets `sql_error` on failure. */
 bool maria_accounts_admit(struct data *d, uint8_t node);
-/* Adapts the accounts to the release that `node` runs. Must be called before `node` gets a copy of the data,
- * which includes the accounts. Returns false and sets `sql_error` on failure. */
+/* Adapts the accounts to the haven release that `node` runs: an earlier release needs accounts that can log
+ * in from any host. Must be called before `node` gets a copy of the data, which includes the accounts.
+ * Returns false and sets `sql_error` on failure. */
 bool maria_accounts_prepare_copy(struct data *d, uint8_t node);
-/* Handles the error with which the server of `node` fails to connect to the local server, by unblocking or
- * admitting its host. */
+/* Handles the replication error that `node` reports when it cannot connect to the local server. If the local
+ * server has blocked the node's host, unblocks it. If the node connects from an unexpected host, lets the
+ * node's accounts log in from there. */
 void maria_accounts_refused(struct data *d, uint8_t node, unsigned code, const char *message);

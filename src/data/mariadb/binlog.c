@@ -38,7 +38,7 @@ static uint64_t number(const uint8_t *at, unsigned bytes)
         return n;
 }
 
-/* The server looks for a relative entry of the index in the directory of `base`. */
+/* A relative entry of the index is resolved against the directory of `base`, as the server does. */
 int binlog_newest(const char *index, const char *base, char ret_path[static BINLOG_PATH])
 {
         char line[BINLOG_PATH], last[BINLOG_PATH] = "";
@@ -65,7 +65,8 @@ int binlog_newest(const char *index, const char *base, char ret_path[static BINL
         return 0;
 }
 
-/* The transactions of one replication domain that follow the last transaction that the other server has. */
+/* For one replication domain, describes the transactions at the end of the file that the other server does
+ * not have. */
 struct domain_surplus {
         uint32_t domain;
         off_t from;
@@ -108,7 +109,8 @@ static int read_gtid(struct reader *r, uint32_t server, uint32_t size)
         if (r->history == NULL)
                 return 0;
         r->current = surplus_of(r, g.domain);
-        /* The other server then also has all earlier transactions of the domain. */
+        /* If the other server has this transaction, it also has all earlier transactions of the domain, so
+         * forget those found so far. */
         if (gtid_history_has(r->history, g)) {
                 *r->current = (struct domain_surplus){.domain = g.domain};
                 r->current = NULL;

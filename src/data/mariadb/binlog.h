@@ -31,9 +31,11 @@ struct binlog_surplus {
 /* Finds the transactions that another server does not have. `history` is the other server's
  * gtid_binlog_state. */
 int binlog_find_surplus(const char *path, const char *history, struct binlog_surplus *ret_surplus);
-/* Writes the header and everything from `surplus->from` on to the new file `to`, and syncs that file. */
+/* Saves the transactions that binlog_find_surplus() has found. Copies the header of the log file `path` and
+ * everything from `surplus->from` on to the new file `to`, and syncs that file. */
 int binlog_save_surplus(const char *path, const struct binlog_surplus *surplus, const char *to);
 
-/* Returns true if the file ends at `offset` or inside the event that begins there. With `skip`, tests the
- * following event instead. Returns false if the file cannot be read. */
+/* Returns true if the file has no complete event at `offset`, because the file ends there or inside that
+ * event. With `skip`, tests the event after the one at `offset` instead. Returns false if the file cannot be
+ * read. */
 bool binlog_ends_at(const char *path, off_t offset, bool skip);

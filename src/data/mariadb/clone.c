@@ -155,8 +155,8 @@ void maria_clone_settled(const struct data_settings *s)
                 text_format(path, sizeof(path), "%s/%s", s->data, files[i]);
                 unlink(path);
         }
-        /* If the position file reappeared after a power failure, the server would be reset to that position
-         * again. */
+        /* Make the deletion durable. If the position file reappeared after a power failure, haven would reset
+         * the server to that old position. */
         (void)files_sync_directory(s->data);
 }
 
@@ -269,10 +269,12 @@ static bool read_end(struct data *d)
         return text_copy(m->end.file, sizeof(m->end.file), text);
 }
 
-/* Asks the primary for the GTID position that corresponds to the copy's binary log offset. The GTIDs from
- * mariabackup can be too old, because it considers only transactions with the current server_id. A session
- * that connected before server_id was changed still writes with the old ID, and its transactions would be
- * applied twice. */
+/* Asks the primary for the GTID position that corresponds to the copy's binary log offset, and stores it in
+ * the copy's position file.
+ *
+ * The position that mariabackup records can be too old, because mariabackup considers only transactions with
+ * the current server_id. A session that connected before server_id was changed still writes with the old ID,
+ * so the replica would apply its transactions twice. */
 static enum data_step learn_end(struct data *d)
 {
         struct maria *m = maria_of(d);
@@ -420,7 +422,8 @@ static enum data_step begin(struct data *d, const char *why)
                 data_text(d, "cannot write the state file %s: %s", d->settings.memory, data_error_text(-r));
                 return DATA_FAILED;
         }
-        /* Even if no copy can be taken, the replica must not acknowledge transactions or become synchronous again. */
+        /* Stop replication before the checks below. Even if no copy can be taken, this replica must not
+         * acknowledge transactions or become synchronous again. */
         if (m->now.slave.io_runs && !maria_stop_receiving(m)) {
                 data_text(d, "cannot stop replication: %s", m->sql_error);
                 return DATA_FAILED;
@@ -517,7 +520,8 @@ void maria_give_copies(struct data *d)
                                 d,
                                 "could not send a copy of the data to a replica: %s; the replica will ask for the copy again",
                                 failure_of(d->job.said, line));
-                /* A replica that has received its copy releases the lock only a moment later. */
+                /* Wait before the next copy. A replica that has received its copy still holds the lock with
+                 * which it requested the copy for a moment. */
                 m->give_next = data_now_ms() + (d->job.status == 0 ? 5000 : 1000);
                 data_job_clear(d);
         }

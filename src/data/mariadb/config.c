@@ -98,7 +98,7 @@ struct reading {
         char socket[DATA_PATH], data[DATA_PATH];
         FILE *filtered; /* Receives the options that are not omitted; may be NULL. */
         bool omitted;
-        /* Receives all options; NULL if they are not needed or memory ran out. */
+        /* List to which every option is added; NULL if no list is needed or memory ran out. */
         struct maria_file_options *list;
 };
 
@@ -165,8 +165,8 @@ static char *extension_of(char *path)
         return name + strcspn(name, ".");
 }
 
-/* Derives the names of the binary log and its index as the server does. Both are passed on the command line,
- * so they cannot differ from the names that the server uses. */
+/* Derives the names of the binary log and its index in the same way as the server. haven passes both names on
+ * the server's command line, so the server is certain to use them. */
 static void complete_log_names(struct maria_config *c)
 {
         *extension_of(c->log_bin) = '\0';
@@ -250,8 +250,9 @@ static void take_line(struct reading *r, char *line)
                         text_format(c->outside, sizeof(c->outside), "%s = %s", places[i], value);
 }
 
-/* Chooses the socket that local clients expect, if the option files describe this data directory. A second
- * server on the same machine gets a socket in its data directory. */
+/* Chooses the path of the server's Unix socket. If the option files describe this data directory, the socket
+ * goes where local clients expect it. Otherwise this is a second server on the machine, and the socket goes
+ * into its data directory. */
 static int choose_socket(struct reading *r, char why[static DATA_TEXT])
 {
         static const char usual[] = "/run/mysqld/mysqld.sock";
@@ -390,7 +391,7 @@ bool maria_config_is_supported(const struct maria_config *c, char why[static DAT
                         c->file);
                 return false;
         }
-        /* With this option, MariaDB 12.3 does not wait for any replica. */
+        /* With binlog_storage_engine, MariaDB 12.3 does not wait for any replica to acknowledge a commit. */
         if (c->log_engine[0] != '\0') {
                 text_format(
                         why, DATA_TEXT,

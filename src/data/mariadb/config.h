@@ -55,9 +55,10 @@ void maria_options_free(struct maria_file_options *options);
 const char *maria_option_value(const struct maria_file_options *options, const char *name);
 bool maria_value_is_on(const char *value);
 
-/* Removes the options that the command line cannot cancel, such as binlog_do_db. If the option files contain
- * any, writes all other options to `path` and returns 1. Returns 0 if there are none, or a negative errno
- * with a message in `why`. Also updates the members of `config` that may change while haven-data runs. */
+/* Writes a filtered option file if the server needs one. Some harmful options, such as binlog_do_db, cannot
+ * be overridden on the command line. If the option files contain any of these, the function writes all other
+ * options to `path` and returns 1. Returns 0 if they contain none, or a negative errno with a message in
+ * `why`. Also updates the members of `config` that may change while haven-data runs. */
 int maria_config_filter(const struct data_settings *s, struct maria_config *config, const char *path,
                         char why[static DATA_TEXT]);
 /* Writes an option file that has the server's options, but no groups of other programs. Returns false with a

@@ -36,7 +36,8 @@
 #define COMES_MS   10000
 #define MEGA       1000000
 #define LEAVE_FREE (UINT64_C(64) << 20)
-#define CALLERS    64 /* Unauthenticated connections; a further one replaces the oldest. */
+/* Maximum number of connections that have not authenticated yet; a further connection replaces the oldest. */
+#define CALLERS 64
 
 static _Noreturn void fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
 static _Noreturn void fail(const char *format, ...)
@@ -193,7 +194,8 @@ static void send_copy(char **argument)
         struct stream s;
         uint8_t size[STREAM_FIRST];
         pid_t pid;
-        /* This can be slow, so do it before connecting; the replica's read would time out. */
+        /* Measure the data before connecting. This can be slow, and the replica's read would time out if it
+         * were already connected. */
         uint64_t n = files_copy_size(data, OWN);
 
         for (unsigned i = 0; i < sizeof(size); i++)
@@ -237,8 +239,8 @@ static void hang_up(struct caller *c)
         c->fd = -1;
 }
 
-/* Accepts a connection and sends the hello. The socket becomes readable only when a complete greeting has
- * arrived. */
+/* Accepts a connection and sends the hello (stream.h). With SO_RCVLOWAT, poll() reports the socket as
+ * readable only when the sender's whole greeting has arrived. */
 static void greet(int listening, struct caller *c)
 {
         int enough = STREAM_GREETING;
@@ -325,8 +327,8 @@ static void remove_old(const char *data)
                 closedir(dir);
 }
 
-/* Frees space for a copy of `size` bytes. The old data is deleted only if `may_remove` is set and both do not
- * fit on the disk. */
+/* Frees space for a copy of `size` bytes, or exits if that is impossible. The current data is deleted only if
+ * `may_remove` is set and the disk cannot hold both that data and the copy. */
 static void make_room(const struct places *p, uint64_t size, bool may_remove)
 {
         uint64_t old;
@@ -334,7 +336,9 @@ static void make_room(const struct places *p, uint64_t size, bool may_remove)
         empty(p->new);
         if (room_in(p->data) >= size + LEAVE_FREE)
                 return;
-        empty(p->before); /* haven-data has renamed this directory unless it is redundant (keep.c). */
+        /* This directory has only data that the primary has too; otherwise haven-data would have renamed it
+         * (keep.c). */
+        empty(p->before);
         if (room_in(p->data) >= size + LEAVE_FREE)
                 return;
         old = files_size(p->data, OWN);
@@ -473,7 +477,9 @@ static void receive_copy(char **argument)
         int fd = open(p.new, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
         if (fd == -1 || syncfs(fd) == -1)
                 fail("cannot sync %s: %s", p.new, data_error_text(errno));
-        empty(p.before); /* Make way for the data that this copy replaces, which is newer. */
+        /* haven-data moves the current data into this directory next, so remove the older data that is still
+         * there. */
+        empty(p.before);
 }
 
 int main(int argc, char **argv)

@@ -81,8 +81,9 @@ static bool find_earlier_markers(const struct data_settings *s, bool remove)
         return found;
 }
 
-/* Decides whether a server without a binary log may have crashed. A server that has run for this group
- * normally has a binary log. Without that log, only the "stopped" marker shows how the server ended. */
+/* Returns true if the server may have crashed, for the case that it has no binary log. New data and data from
+ * outside the group need not have a binary log, but a server that has run for this group normally has one. If
+ * that log is missing, only the "stopped" marker proves a clean shutdown. */
 static bool may_have_crashed(const struct data_settings *s)
 {
         char path[MARIA_PATH];
@@ -131,7 +132,8 @@ void maria_scan_tables(struct data *d, bool now)
         if (!now && begin < m->scan_next)
                 return;
         int r = maria_tables_find(d->settings.data, &m->tables, m->table_names, sizeof(m->table_names));
-        /* The server runs as the same user, so it cannot use files that this process may not read. */
+        /* A permission error does not make the result incomplete. The server runs as the same user, so it
+         * cannot use those files either. */
         m->tables_unknown = r != 0 && r != -EACCES;
         m->scan_next = begin + SCAN_MS + 100 * (data_now_ms() - begin);
 }
@@ -145,7 +147,9 @@ int maria_crash_before_start(struct data *d)
         maria_scan_tables(d, true);
         if (m->unclean && (m->tables.on_disk > 0 || m->tables_unknown)) {
                 r = create_marker(&d->settings, CRASHED);
-                m->clones = 0; /* A crash does not show that the earlier copies were faulty. */
+                /* Reset the count that limits repeated full copies. The next copy is needed because of the
+                 * crash, not because the earlier copies were faulty. */
+                m->clones = 0;
         }
         unlink(maria_own(&d->settings, STOPPED, path));
         if (r == 0)

@@ -84,7 +84,8 @@ static enum data_step begin_to_follow(struct data *d, const char *user)
         char ca[2 * DATA_PATH + 4];
 
         maria_quote(trusted_ca(d), '\'', ca, sizeof(ca));
-        /* Until the primary is promoted, the relay log may be the only copy of its transactions. */
+        /* Reconfiguring replication deletes the relay log. If that log may have unapplied transactions, wait
+         * until the new primary has been promoted, because until then the log may be their only copy. */
         if ((m->relay_lost || m->relay_pending || data_is_asynchronous(d) || maria_is_delayed(d)) &&
             !m->peer[d->want.owner].leads)
                 return maria_wait_for_promotion(d);
@@ -122,9 +123,12 @@ static enum data_step begin_to_follow(struct data *d, const char *user)
         return DATA_FAILED;
 }
 
-/* Returns true if the server's replication settings are current. Returns false after an authentication or
- * certificate error, because the server keeps the settings that it was last given. For example, the password
- * changes with the cluster key, possibly a moment later on the primary. */
+/* Returns true if the server's replication settings (account, TLS and delay) are the desired ones, and false
+ * if replication must be configured again.
+ *
+ * Also returns false if there is an authentication or certificate error and replication was configured at
+ * least TRY_AGAIN_MS ago, because the server would keep retrying with the old password. The password changes
+ * with the cluster key, and the primary may get the new key a moment later than this node. */
 static bool asks_rightly(const struct data *d, const char *user)
 {
         const struct maria *m = d->own;
@@ -138,8 +142,8 @@ static bool asks_rightly(const struct data *d, const char *user)
 }
 
 /* Restarts the SQL thread, which may have stopped because of an error. Some errors are temporary, such as a
- * full disk or a lack of memory. An error that persists means that the data differs from the primary's, so a
- * full copy is taken. */
+ * lack of memory. An error that persists means that the data differs from the primary's, so a full copy is
+ * taken. A full disk or table (errors 1021 and 1114) never causes a copy. */
 static enum data_step try_to_execute(struct data *d)
 {
         struct maria *m = maria_of(d);
@@ -199,9 +203,10 @@ static enum data_step connected(struct data *d)
         return maria_peer_is_awaited(d, d->want.owner) ? DATA_AGAIN : DATA_DONE;
 }
 
-/* Handles the error that the primary does not have this replica's last transaction. The error is final only
- * if the primary had already been promoted. Before its promotion, it may have received the transaction from
- * this node without having applied it yet. */
+/* Handles the error that the primary does not have this replica's last transaction. If the primary had
+ * already been promoted when the error occurred, the data has diverged and a full copy is taken. Otherwise
+ * the replica tries again, because the future primary may have received the transaction from this node
+ * without having applied it yet. */
 static enum data_step see_to_surplus(struct data *d)
 {
         struct maria *m = maria_of(d);
@@ -225,7 +230,8 @@ static enum data_step see_to_receiving(struct data *d)
         switch (s->io_error) {
         case 0: break;
         case LOCKED:
-                /* A stopped thread keeps its last error, even after the primary has unlocked the account. */
+                /* A stopped I/O thread keeps showing its last error. If the primary has unlocked the account
+                 * since, just start the thread again. */
                 if (!s->io_runs && m->peer[d->want.owner].lets_confirm)
                         break;
                 m->confirm = false;
@@ -263,7 +269,9 @@ static void find_difference(struct data *d)
         m->primary_recovered = m->peer[d->want.owner].leads && strcmp(m->primary.recovery, m->recovery) != 0;
         if (m->primary_recovered && strcmp(m->primary.recovery, m->cloned_for) != 0) {
                 text_copy(m->cloned_for, sizeof(m->cloned_for), m->primary.recovery);
-                m->clones = 0; /* A crash does not show that the earlier copies were faulty. */
+                /* Reset the count that limits repeated full copies. The next copy is needed because the
+                 * primary has crashed or was restored, not because the earlier copies were faulty. */
+                m->clones = 0;
         }
         if (m->primary_recovered && strncmp(m->primary.recovery, MARIA_RESTORED, strlen(MARIA_RESTORED)) == 0)
                 text_format(m->differs, sizeof(m->differs), "the data on %s was restored from a backup",
@@ -294,7 +302,9 @@ static enum data_step follow_owner(struct data *d)
         const struct maria_slave *s = &m->now.slave;
         char user[64];
 
-        /* Use the confirm account until the primary rejects it. */
+        /* Connect with the confirm account, which can acknowledge commits, if the primary is new or has
+         * invited this node to. If the account turns out to be locked, see_to_receiving() falls back to the
+         * follow account. */
         if (m->owner != d->want.owner || m->peer[d->want.owner].lets_confirm)
                 m->confirm = true;
         if (data_is_asynchronous(d))
@@ -304,7 +314,9 @@ static enum data_step follow_owner(struct data *d)
         if (m->differs[0] != '\0' && m->peer[d->want.owner].leads)
                 return maria_clone(d, m->differs);
         if (m->differs[0] != '\0' &&
-            !s->io_runs) /* Without a primary, this data may still be the best available. */
+            /* Do not replace the data before the new primary is promoted, because this data may still be the
+             * best available. */
+            !s->io_runs)
                 return maria_wait_for_promotion(d);
         account_to_use(d, user);
         bool same = s->set && strcmp(s->host, d->settings.node[d->want.owner].address) == 0 &&
@@ -312,7 +324,8 @@ static enum data_step follow_owner(struct data *d)
         if (maria_is_delayed(d) && ((!s->io_runs && !s->sql_runs) || !asks_rightly(d, user)))
                 return begin_to_follow(d, user);
         /* Apply the relay log first, because restarting replication discards it. The primary would send the
-         * transactions again, but they have been acknowledged, and meanwhile no replica would have them. */
+         * transactions again. However, this replica has already acknowledged them, and until they arrived
+         * again, only the primary would have them. */
         if (same && !s->io_runs && (!s->sql_runs || !s->by_gtid)) {
                 enum data_step step = maria_execute_received(d);
 
@@ -346,10 +359,15 @@ static enum data_step follow_nobody(struct data *d)
         return DATA_DONE;
 }
 
-/* Starts the server as a replica. After a crash, the start is deferred until a primary is chosen:
- * transactions that are not yet committed in the tables are rolled back if another node is the primary, and
- * kept if this node is. A former primary may roll back acknowledged transactions. It therefore waits until
- * its successor has applied them, and its data is valid again only once it has caught up. */
+/* Starts the server as a replica. `somebody` is true if another node has been chosen as the primary.
+ *
+ * After a crash, the start is deferred until a primary is chosen, because that choice decides what happens to
+ * transactions that are in the binary log but not yet committed in the tables. Crash recovery rolls them back
+ * if another node is the primary, and keeps them if this node is.
+ *
+ * On a former primary, the rollback can include transactions that a replica had acknowledged. Such a server
+ * therefore starts only after the new primary has applied them, and its data counts as invalid until it has
+ * caught up. */
 static enum data_step start_to_follow(struct data *d, bool somebody)
 {
         struct maria *m = maria_of(d);
@@ -429,8 +447,9 @@ enum data_step maria_follow(struct data *d)
                 return maria_end(d);
         if (maria_wake(d))
                 return DATA_AGAIN;
-        /* The server has just been demoted. Keep the lock until another node is the primary, because clients
-         * may still reach this server. Replication cannot be set up while the lock is held. */
+        /* The server has just been demoted, and haven-data still holds the global read lock. Keep that lock
+         * until another node is the primary, because clients may still reach this server. The lock must be
+         * released then, because it prevents setting up replication. */
         if (m->lock != NULL && !somebody) {
                 m->unlocking = 0;
                 return follow_nobody(d);

@@ -27,7 +27,8 @@ void maria_look_at_room(struct data *d)
         mysql_free_result(result);
 }
 
-/* A starting server waits for disk space before it accepts connections, so it cannot be queried. */
+/* A starting server waits for disk space before it accepts connections, so it cannot be asked whether it is
+ * waiting. The free space on the disk is checked instead. */
 bool maria_starts_asleep(struct data *d)
 {
         struct maria *m = maria_of(d);

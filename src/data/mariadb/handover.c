@@ -144,8 +144,9 @@ static bool is_same_value(const char *a, const char *b)
         return strcasecmp(a, b) == 0;
 }
 
-/* Returns the value to report for an option of haven's command line, or NULL if the value in the option files
- * stays in effect. */
+/* Returns the value that `haven check` shows as haven's override of the option `name`. `value` is from
+ * haven's command line, and `configured` is from the option files or NULL. Returns NULL if the configured
+ * value stays in effect. */
 static const char *effective_value(const char *name, const char *value, const char *configured)
 {
         static const char *const kept[] = {"defaults-file", "no-defaults", "ignore-db-dirs",
@@ -163,7 +164,8 @@ static const char *effective_value(const char *name, const char *value, const ch
                 return "a random number";
         if (strcmp(name, "event-scheduler") == 0)
                 return is_on(configured) ? "OFF on replicas" : NULL;
-        /* The server would derive the same path from a relative name or from a name with an extension. */
+        /* If the option files name the binary log or its index, haven passes the same path in its complete
+         * form. That is not an override. */
         if (strncmp(name, "log-bin", strlen("log-bin")) == 0 && configured != NULL && !is_on(configured) &&
             !is_same_value(configured, "OFF"))
                 return NULL;

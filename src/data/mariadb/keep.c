@@ -59,7 +59,9 @@ bool maria_keep_tail(struct data *d)
         int r = find_surplus(d, log, &surplus);
         if (r == -ENOENT || (r == 0 && surplus.from == 0 && !surplus.earlier))
                 return true;
-        if (r == 0 && surplus.earlier) { /* Roll nothing back; the whole data directory will be preserved. */
+        /* The primary also lacks transactions in earlier log files. Let crash recovery roll nothing back,
+         * because the whole data directory will be preserved. */
+        if (r == 0 && surplus.earlier) {
                 m->keep_tail = true;
                 return true;
         }
@@ -89,7 +91,8 @@ bool maria_data_is_redundant(struct data *d)
         struct binlog_surplus surplus = {0};
         char log[BINLOG_PATH];
 
-        /* Tables that a crash has damaged on the primary may be intact here. */
+        /* If the primary has recovered from a crash, its tables may be damaged while those on this node are
+         * intact. The data is then not redundant. */
         if (!maria_data_belongs(&d->settings) || m->primary_recovered || m->conflicts ||
             find_surplus(d, log, &surplus) != 0 || surplus.earlier)
                 return false;
@@ -193,7 +196,8 @@ int maria_keep_outside_logs(const struct maria_config *c, const char *kept)
                 r = files_sync_directory(directory);
         if (r != 0)
                 return r;
-        if (unlink(c->log_index) == -1) /* The index only lists the files that were moved. */
+        /* Delete the index, because all files that it lists have been moved. */
+        if (unlink(c->log_index) == -1)
                 return errno == ENOENT ? 0 : -errno;
         files_split(c->log_index, directory, sizeof(directory));
         return files_sync_directory(directory);

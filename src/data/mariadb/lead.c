@@ -37,8 +37,9 @@ static bool take_confirm_lock(struct maria *m, const char *node)
                         node, node);
 }
 
-/* Unlocks the confirm account of `node`, locks those of the other nodes, and closes their connections. A user
- * lock tells the replica that it may connect. With DATA_NOBODY, locks all confirm accounts. */
+/* Makes `node` the only replica that can acknowledge commits. Unlocks its confirm account, and locks and
+ * disconnects the confirm accounts of all other nodes. Then takes a user lock, which tells `node` that it may
+ * connect with that account. With DATA_NOBODY, locks all confirm accounts. */
 static bool let_confirm(struct data *d, uint8_t node)
 {
         struct maria *m = maria_of(d);
@@ -71,8 +72,9 @@ static bool begin_to_wait(struct maria *m)
             !maria_do(m, "set global rpl_semi_sync_master_wait_no_slave = 1") ||
             !maria_do(m, "set global rpl_semi_sync_master_wait_point = 'AFTER_SYNC'"))
                 return false;
-        /* Reset a server that has fallen back to asynchronous mode. On a server that is still waiting, this
-         * would complete the waiting commits. */
+        /* If the server has fallen back to asynchronous replication, turn semi-synchronous replication off
+         * and on again. This must not be done while commits are waiting, because they would complete without
+         * an acknowledgment. */
         if (m->now.enabled && m->now.gave_up && !maria_do(m, "set global rpl_semi_sync_master_enabled = 0"))
                 return false;
         return maria_do(m, "set global rpl_semi_sync_master_enabled = 1");
@@ -104,7 +106,7 @@ static bool wait_without_replica(struct data *d)
 
 /* Applies want.wait to a running primary. The primary always waits for a member of the synchronous set. It
  * waits for a joining replica only once that replica is connected and has nearly caught up, so that writes do
- * not stall. */
+ * not stall. In strict mode, the primary waits for a joining replica at once. */
 static enum data_step see_to_waiting(struct data *d)
 {
         struct maria *m = maria_of(d);
@@ -139,10 +141,10 @@ static enum data_step see_to_waiting(struct data *d)
         return DATA_FAILED;
 }
 
-/* Pauses writes if an external replica acknowledges commits, and returns true while they are paused. MariaDB
- * accepts the acknowledgment of any semi-synchronous replica, so the group's own replica may then lack a
- * commit. Writes pause until the cluster has recorded that the group's replica is not synchronous, or in
- * strict mode until the external replica is gone. */
+/* Pauses writes while a replica outside the cluster acknowledges commits, and returns true while they are
+ * paused. MariaDB accepts the acknowledgment of any semi-synchronous replica, so the group's own replica
+ * could miss an acknowledged commit. Writes resume once the cluster has recorded that the group's replica is
+ * not synchronous. In strict mode, they resume only when the external replica is gone. */
 static bool pause_for_external_replica(struct data *d)
 {
         struct maria *m = maria_of(d);
@@ -203,7 +205,8 @@ static void describe_primary(struct data *d)
 
 static enum data_step lead_on(struct data *d)
 {
-        /* The global read lock would block the account changes in see_to_waiting(). */
+        /* Skip see_to_waiting() while writers are locked out, because the global read lock would block its
+         * account changes. */
         enum data_step step = pause_for_external_replica(d) ? DATA_DONE
                               : maria_strict_unblock(d)     ? DATA_AGAIN
                                                             : see_to_waiting(d);
@@ -310,8 +313,8 @@ enum data_step maria_lead(struct data *d)
                         data_text(d, "%s", why);
                         return DATA_FAILED;
                 }
-                /* Keep unacknowledged transactions, because clients may have seen them commit while there was
-                 * no synchronous replica. */
+                /* Let crash recovery keep the transactions that no replica has acknowledged, because clients
+                 * may have seen them commit while there was no synchronous replica. */
                 return is == MARIA_NONE ? maria_create(d) : maria_start(d, true);
         }
         if (!m->now.answers)

@@ -18,8 +18,10 @@
 
 #define NO_PATIENCE_MS 1000 /* A replica that keeps a commit waiting for this long counts as unresponsive. */
 #define HEARD_MS       3000
-#define INVITED_MS     5000  /* Time for a joining replica to reconnect with its confirm account. */
-#define PASSED_OVER_MS 15000 /* If the replica fails to do so, others are preferred for this long. */
+#define INVITED_MS     5000 /* Time for a joining replica to reconnect with its confirm account. */
+/* A replica that misses the time limit above is passed over for this long, so that another replica can become
+ * synchronous. */
+#define PASSED_OVER_MS 15000
 
 /* Returns the process that holds the server's exclusive lock on its data files, or 0. Sets *ret_hidden if
  * that process is in another PID namespace. */
@@ -129,8 +131,8 @@ static bool look_at_waiting(struct maria *m)
         return result != NULL;
 }
 
-/* Records when a replica's replication connection changes. Earlier responses are then ignored, because the
- * replica may have restarted since. */
+/* Records the time at which a replica's replication connection got a new ID. Status queries that were sent to
+ * the replica before that time are then ignored, because the replica may have restarted since. */
 static void note_connection(struct maria_peer *p, uint64_t id)
 {
         if (p->connection == id)
@@ -242,8 +244,9 @@ static bool look_at_slave(struct maria *m)
         return result != NULL;
 }
 
-/* Computes is.waits. The primary waits for a node only if that node's confirm account is the only unlocked
- * one, and no other connection can acknowledge commits. */
+/* Returns the replica that must acknowledge each commit, as a bit mask for is.waits, or 0 if there is none.
+ * That is certain for a node only if its confirm account is the only unlocked one, and no other connection
+ * can acknowledge commits. */
 static uint64_t who_is_waited_for(const struct maria_server *now, uint32_t confirm_threads)
 {
         bool one = now->allowed != 0 && (now->allowed & (now->allowed - 1)) == 0;
@@ -254,8 +257,9 @@ static uint64_t who_is_waited_for(const struct maria_server *now, uint32_t confi
                        : 0;
 }
 
-/* Records the position that a replica must reach to be complete. The position is read again after waiting was
- * seen to be in effect, so every later commit waits for the replica. */
+/* Records the primary's position at the time it began to wait for the replica in `waits`. A replica that has
+ * received everything up to that position has every acknowledged commit. The position is read here, after the
+ * wait was seen to be in effect, so that every later commit is certain to wait for the replica. */
 static void note_begin_of_waiting(struct maria *m, uint64_t waits)
 {
         MYSQL_RES *result = waits == 0 ? NULL : maria_ask(m, "select @@global.gtid_binlog_pos");
@@ -304,8 +308,8 @@ static void tell_follower(struct data *d, uint8_t node)
         if ((m->waits & m->now.confirms & bit) != 0 && heard && p->receives &&
             gtid_set_reaches(&p->received, &m->waits_from))
                 d->is.complete |= bit;
-        /* A synchronous replica that may lack an acknowledged transaction is reported as unresponsive, so
-         * that the cluster removes it from the set unless it catches up in time. */
+        /* A synchronous replica that may lack an acknowledged transaction is reported as unresponsive. The
+         * cluster then removes it from the synchronous set, unless it catches up in time. */
         bool synchronous = (d->want.wait & ~d->want.may_join & bit) != 0;
         if (heard && p->receives && !stuck && !declines && (!synchronous || (d->is.complete & bit) != 0))
                 d->is.answers |= bit;
@@ -345,9 +349,9 @@ static void look_at_files(struct data *d)
         maria_crash_after_stop(d);
 }
 
-/* Returns the role of a server that does not respond, which is normally its previous role. A server that was
- * running before haven-data started and that denies access may be accepting writes, so it counts as a
- * primary. */
+/* Returns the role to report for a running server that cannot be queried. This is normally the previous role.
+ * If the role is not known yet and the server was already running when haven-data started, the server may be
+ * accepting writes, so it can count as a primary. */
 static enum data_role role_unasked(struct data *d)
 {
         const struct maria *m = maria_of(d);
@@ -396,10 +400,12 @@ static bool ask_server(struct data *d)
                 return false;
         if (!m->now.ours)
                 return true;
-        /* A read-only server with semi-synchronous replication enabled was made read-only manually or demoted
-         * only partly. Treat it as a primary, because as a replica its own commits would wait for an
-         * acknowledgment too. The exception is a server that is being promoted, which enables waiting before
-         * it accepts writes. */
+        /* If the server is read-only but still waits for acknowledgments, it was made read-only manually or
+         * its demotion is incomplete. Report it as a primary, so that the demotion is completed. As a
+         * replica, it would wait for an acknowledgment of every transaction that it applies.
+         *
+         * This does not apply to a server that is being promoted, because a promotion enables waiting before
+         * it allows writes. */
         if (m->now.enabled && d->wanted && d->want.goal != DATA_LEAD)
                 m->now.leads = true;
         maria_look_at_room(d);

@@ -55,7 +55,8 @@ static int begin(struct data *d)
 {
         char why[DATA_TEXT];
 
-        /* The client library would parse the system's certificate authorities for each connection, and never use them. */
+        /* Keep the client library from parsing the system's CA certificates for each connection. haven never
+         * uses them. */
         setenv("SSL_CERT_FILE", "/dev/null", 1);
         if (sodium_init() < 0 || mysql_library_init(0, NULL, NULL) != 0) {
                 data_text(
@@ -63,8 +64,9 @@ static int begin(struct data *d)
                         "cannot initialize the MariaDB client library or libsodium; check the installation of these libraries");
                 return -ENOTSUP;
         }
-        /* Refuse an incompatible server before haven takes control, while it is still running. Later, such
-         * faults are only reported. */
+        /* Refuse an incompatible server now, before haven has taken control of it, so that it keeps running
+         * undisturbed. For data that haven already manages, the faults that maria_handover_is_possible()
+         * finds are only reported. */
         if (!read_installation(d, why) || !maria_config_is_supported(&maria.config, why) ||
             (!maria_data_belongs(&d->settings) && !maria_handover_is_possible(d, why))) {
                 data_text(d, "%s", why);

@@ -29,7 +29,9 @@
 #define MARIA_RELAY   "haven-relay" /* Base name of the relay log. */
 #define MARIA_PATH    (DATA_PATH + 300)
 
-/* Buffer size for the recovery ID of a server's data (crash.c). The ID is "" if the data has none. */
+/* Buffer size for a recovery ID. A server gets a new recovery ID when it is promoted with crashed or restored
+ * data, and a replica with a different ID must take a new copy (crash.c). The ID is "" if the data has
+ * none. */
 #define MARIA_RECOVERY 32
 #define MARIA_RESTORED "restored-" /* Prefix of the recovery ID of restored data. */
 #define MARIA_RECOVERY_SQL                                                                                   \
@@ -80,8 +82,8 @@ struct maria_server {
         /* gtid_binlog_pos, gtid_slave_pos, and the later of the two for each domain. */
         struct gtid_set written, applied, all;
         /* Semi-synchronous replication on the primary. */
-        /* `enabled`: semi-synchronous replication is on. `holds`: in addition, commits wait until they are
-         * acknowledged or an administrator intervenes. */
+        /* `enabled`: semi-synchronous replication is on. `holds`: in addition, it has no timeout, so a commit
+         * waits until it is acknowledged or an administrator intervenes. */
         bool enabled, holds;
         bool gave_up; /* Enabled, but the server fell back to asynchronous replication after a timeout. */
         uint32_t confirming_clients; /* Number of semi-synchronous replicas, including external ones. */
@@ -90,7 +92,8 @@ struct maria_server {
         /* Commits with and without an acknowledgment since semi-synchronous replication was enabled. */
         uint64_t confirmed, alone;
         uint64_t allowed; /* Nodes whose confirm account is unlocked. */
-        /* Nodes that replicate with their confirm account and with their follow account. */
+        /* Nodes that are connected for replication: `confirms` with their confirm account, which acknowledges
+         * commits, and `follows` with their follow account, which does not. */
         uint64_t confirms, follows;
         uint64_t clone_wanted; /* Nodes that request a copy of the data. */
         uint32_t sleeping;     /* Threads that are waiting for disk space. */
@@ -105,7 +108,7 @@ struct maria_peer {
         int wanted; /* The MYSQL_WAIT_* events that the client library is waiting for. */
         uint64_t began, next;
         uint64_t heard; /* Time of the last response; 0 if there was none on this connection. */
-        /* Valid if the peer is a replica. */
+        /* The next four fields are valid if the peer is a replica. */
         struct gtid_set received;
         uint64_t written; /* gtid_set_sum() of the local binary log when the query was sent. */
         uint32_t behind_seconds;
@@ -113,7 +116,7 @@ struct maria_peer {
         /* ID of the replica's replication connection to the local server, and the time at which it was first
          * seen. */
         uint64_t connection, connected;
-        /* Valid if the peer is the primary. */
+        /* The remaining fields are valid if the peer is the primary. */
         bool leads, lets_confirm, narrow, asked_events, asked_end, asked_settings;
         uint64_t events_next, settings_next;
 };
@@ -148,7 +151,9 @@ struct maria {
         /* Connection whose global read lock blocks all writers, even privileged ones; NULL if there is
          * none. */
         MYSQL *lock;
-        bool pauses_writes;  /* The primary holds `lock` because of `foreign_confirms`. */
+        /* The primary holds `lock` to pause writes, because an external replica acknowledges commits
+         * (`foreign_confirms`). */
+        bool pauses_writes;
         bool killed_commits; /* strict.c has killed waiting commits since the previous look. */
         uint64_t unlocking;  /* Time of the first attempt to release `lock`; 0 if there was none. */
         pid_t watched;       /* The process whose exit wakes the loop. */
@@ -169,18 +174,23 @@ struct maria {
         uint64_t invited[DATA_NODES_MAX];
         /* The server's position when it began to wait for the replica in `waits`. */
         struct gtid_set waits_from;
-        /* Count of acknowledged commits, and the last time that no commit was stuck. */
+        /* `confirmed`: count of acknowledged commits at the last look. `confirmed_at`: the last time at which
+         * that count had grown or no commit was waiting. */
         uint64_t confirmed, confirmed_at;
         uint64_t alone;
 
         /* State of a replica. */
-        uint8_t owner; /* The primary to which `confirm` applies. */
+        /* The primary for which `confirm`, the choice between the confirm and the follow account, was
+         * made. */
+        uint8_t owner;
         bool confirm;
         bool owner_led;      /* The primary had been promoted before the last attempt to replicate from it. */
         uint64_t began;      /* Time of the last CHANGE MASTER. */
         uint32_t follows_as; /* server_id since replication was started; 0 if unknown. */
         struct gtid stray;   /* The last transaction that a client wrote directly to this replica. */
-        struct { /* The primary's last response; valid while its entry in `peer` has `leads` set. */
+        /* The primary's response to the last status query; valid while its entry in `peer` has `leads`
+         * set. */
+        struct {
                 char *history; /* The primary's gtid_binlog_state. */
                 char recovery[MARIA_RECOVERY];
         } primary;
@@ -199,8 +209,8 @@ struct maria {
          * space. */
         bool may_discard;
         bool want_clone;
-        /* End position of a received copy. clone.c requests it from the primary, and peer.c stores the
-         * response. */
+        /* The binary log position at which a received copy of the data ends. clone.c has the primary
+         * translate it to GTIDs, and peer.c stores the response. */
         struct {
                 uint8_t owner;
                 char file[256]; /* Binary log file of the primary; "" if not read yet. */
@@ -235,8 +245,8 @@ static inline struct maria *maria_of(struct data *d)
         return d->own;
 }
 
-/* Returns true for a delayed replica. Such a replica has acknowledged nothing. It must not apply its relay
- * log early, and fetches the log again instead. */
+/* Returns true for a replica with a configured replication delay. Such a replica has acknowledged no commits,
+ * so its relay log may be discarded and fetched again. Applying the log early would defeat the delay. */
 static inline bool maria_is_delayed(struct data *d)
 {
         return d->want.delay != 0 || maria_of(d)->now.slave.delay != 0;
@@ -250,7 +260,8 @@ bool maria_connect(struct data *d);
  * failure. */
 MYSQL *maria_open(struct data *d);
 void maria_disconnect(struct maria *m);
-/* Opens or closes the `spare` connection as needed. Called after each look. */
+/* Keeps a second connection (`spare`) open while the server is the primary, and closes it otherwise. Called
+ * after each look. */
 void maria_keep_spare(struct data *d);
 /* Blocks all writers with a global read lock, waiting at most one second for running statements. The lock has
  * its own connection, so that closing the main connection after a timeout does not release it. */
@@ -279,8 +290,8 @@ const char *maria_column(MYSQL_RES *result, MYSQL_ROW row, const char *name);
 void maria_look(struct data *d);
 /* Counts the server threads that are waiting for disk space (full.c). */
 void maria_look_at_room(struct data *d);
-/* Kills the server if it still waits although disk space is available again, so that it is restarted. Returns
- * true if it did so. */
+/* Kills the server if its threads are still sleeping because of a full disk although space is available
+ * again. The next step then restarts the server. Returns true if the server was killed. */
 bool maria_wake(struct data *d);
 /* Handles a full disk while the server is starting. Returns true if the disk is full, or if it was full and
  * the server has been killed so that it is restarted. */
@@ -292,18 +303,21 @@ void maria_why_ended(struct data *d, char why[static DATA_TEXT]);
 /* Advances the nonblocking queries to the server of each node in the mask `peers`, and disconnects from the
  * other nodes (peer.c). */
 void maria_peers(struct data *d, uint64_t peers);
-/* Returns true if the next response of `node` is needed urgently. The primary waits to learn that a replica
- * has caught up. A replica waits to learn that the primary is promoted and accepts its acknowledgments. */
+/* Returns true if the next response of `node` is needed urgently, so that its server should be polled more
+ * often. On the primary, this applies to a replica that is catching up to become synchronous. On a replica,
+ * it applies to the primary until that is promoted and, unless the replica is asynchronous, accepts the
+ * replica's acknowledgments. */
 bool maria_peer_is_awaited(const struct data *d, uint8_t node);
 
 /* Starts the server (server.c). With `keep_tail`, crash recovery keeps unacknowledged transactions. */
 enum data_step maria_start(struct data *d, bool keep_tail);
-/* Returns true if the next maria_start() will only report that the server has exited, instead of starting
- * it. */
+/* Returns true if the server has exited during its start, and this has not been reported yet. The next
+ * maria_start() then reports the failure instead of starting the server. */
 bool maria_start_failed(const struct data *d);
 enum data_step maria_await(struct data *d); /* Waits for a running server that does not respond. */
 enum data_step maria_end(struct data *d);   /* Takes one step toward a clean shutdown. */
-/* Sends SIGKILL, so that unacknowledged commits stay undecided until crash recovery. */
+/* Kills the server with SIGKILL. Unlike a clean shutdown, this does not complete the commits that are waiting
+ * for an acknowledgment; crash recovery decides later whether to keep them. */
 void maria_kill(struct data *d);
 /* Prepares a newly started server: creates the accounts and applies the remaining relay log (settle.c).
  * Returns DATA_DONE when the server can replicate or be promoted. */
@@ -329,12 +343,14 @@ bool maria_leave_nothing_out(struct maria *m);
 /* The relay log (relay.c). */
 /* Returns true if the replica has applied every transaction that it is known to have received. */
 bool maria_relay_is_applied(const struct maria *m);
-/* Invalidates the data if deleting the relay log would lose acknowledged transactions. Must be called before
- * any statement that deletes the relay log. Returns false and sets the status text on failure. */
+/* Must be called before any statement that deletes the relay log. If that would lose acknowledged
+ * transactions, marks the data as invalid, so that this replica is not promoted. Returns true if the log may
+ * be deleted, or false with the status text set. */
 bool maria_relay_may_discard(struct data *d);
-/* Returns true if the error of the SQL thread concerns a table that is expected to differ: a MEMORY table, or
- * a table that a crash has affected. The thread then ignores missing and duplicate rows until
- * maria_relay_end_tolerance() finds that it has caught up. */
+/* Handles a missing or duplicate row in a table that is expected to differ from the primary's: a MEMORY
+ * table, or a table that a crash has affected. If that is the error that stopped the SQL thread, tells the
+ * server to ignore such rows and returns true. maria_relay_end_tolerance() undoes this once the replica has
+ * caught up. */
 bool maria_relay_tolerate(struct data *d);
 void maria_relay_end_tolerance(struct maria *m);
 /* Applies the transactions that the replica has received and acknowledged. Returns DATA_DONE when none is
@@ -343,9 +359,11 @@ void maria_relay_end_tolerance(struct maria *m);
 enum data_step maria_execute_received(struct data *d);
 
 /* Crash detection (crash.c). */
-/* Sets `on_disk`, `on_disk_known` and `unclean` from the files of the stopped server. */
+/* Reads the binary log and the crash markers of the stopped server. Stores its last position in `on_disk` and
+ * `on_disk_known`, and sets `unclean` if the server crashed. */
 void maria_read_files(struct data *d);
-/* Updates `tables`. Unless `now` is set, does nothing if the last scan is recent. */
+/* Scans the data directory for non-transactional tables and updates `tables`. A recent scan is repeated only
+ * if `now` is set. */
 void maria_scan_tables(struct data *d, bool now);
 /* Updates the crash markers before a start. Returns 0, or a negative errno, in which case the server must not
  * be started. */
@@ -365,12 +383,13 @@ bool maria_crash_announce(struct data *d);
 /* Saves the transactions that the primary does not have. Must be called before crash recovery truncates the
  * binary log. */
 bool maria_keep_tail(struct data *d);
-/* Returns true if each change in the local data is on the primary or was saved by maria_keep_tail(). The
- * server must be stopped. */
+/* Returns true if the local data could be deleted without loss, because each change in it is on the primary
+ * or was saved by maria_keep_tail(). The server must be stopped. */
 bool maria_data_is_redundant(struct data *d);
 /* Marks MARIA_OWN/before as redundant, which allows the next copy to delete it. */
 void maria_keep_mark_redundant(const struct data_settings *s);
-/* Renames MARIA_OWN/before unless it is marked as redundant. Called before a copy is received. */
+/* Protects the data that an earlier full copy has moved to MARIA_OWN/before, by renaming that directory. A
+ * directory that is marked as redundant is left to be deleted. Called before a copy is received. */
 bool maria_keep_earlier(struct data *d);
 /* Moves binary logs that are outside the data directory out of the way, after the data has been moved to
  * `kept`. Returns 0 or a negative errno. */
@@ -392,8 +411,12 @@ enum data_step maria_follow(struct data *d);
 /* Sets the status text while d->want.owner has not been seen to accept writes. Returns DATA_AGAIN. */
 enum data_step maria_wait_for_promotion(struct data *d);
 
-/* Contents of the data directory: nothing, a database without user data, a database with data, files that are
- * not a database, or unknown because of an error (data.c). */
+/* Contents of the data directory (data.c):
+ *   MARIA_NONE        nothing
+ *   MARIA_FRESH       a database without user data
+ *   MARIA_DATA        a database with user data
+ *   MARIA_FOREIGN     files that are not a database
+ *   MARIA_UNREADABLE  unknown because of an error */
 enum maria_data { MARIA_NONE, MARIA_FRESH, MARIA_DATA, MARIA_FOREIGN, MARIA_UNREADABLE };
 /* Classifies the contents of the data directory, which is created if it is missing. Sets `why` for
  * MARIA_FOREIGN and MARIA_UNREADABLE. */
@@ -404,7 +427,8 @@ bool maria_data_belongs(const struct data_settings *s);
 int maria_data_belongs_now(const struct data_settings *s);
 /* Writes the path of `name` in MARIA_OWN to `path`, and returns `path`. */
 const char *maria_own(const struct data_settings *s, const char *name, char path[static MARIA_PATH]);
-/* Calls data_copy_void(). Returns false and sets the status text on failure. */
+/* Marks the local data as invalid with data_copy_void(), so that this node is not promoted until it has
+ * caught up. Returns false and sets the status text on failure. */
 bool maria_invalidate(struct data *d);
 #define MARIA_TMPDIR (DATA_PATH + 48)
 /* Creates a private directory for the server's temporary files, and returns "TMPDIR=..." for its environment.
@@ -415,7 +439,9 @@ char *maria_tmpdir(const struct data_settings *s, char text[static MARIA_TMPDIR]
 enum data_step maria_create(struct data *d);
 /* Full copies of the primary's data (clone.c). */
 /* Takes one step toward replacing the data with a copy of the primary's. The previous data is kept in
- * MARIA_OWN/before. `why` is the reason to log, and may be NULL. */
+ * MARIA_OWN/before, or in MARIA_OWN/found-TIME if it never belonged to this group. If the disk cannot hold
+ * both, previous data that is `redundant` or covered by `may_discard` is deleted instead. `why` is the reason
+ * to log, and may be NULL. */
 enum data_step maria_clone(struct data *d, const char *why);
 /* Completes a replacement of the data that was interrupted. Called at startup. Returns 0 or a negative
  * errno. */
@@ -429,8 +455,9 @@ bool maria_clone_is_fresh(const struct data_settings *s);
 bool maria_clone_position(const struct data_settings *s, struct gtid_set *ret_position);
 void maria_clone_settled(const struct data_settings *s);
 
-/* Returns true if an earlier haven release made the copy with MariaDB 11.1 or later. Such a release did not
- * find the end position of the copy, so the primary's earlier transactions were applied twice. */
+/* Returns true if the data may contain duplicate rows, because an earlier haven release copied it with
+ * MariaDB 11.1 or later. Such a release did not find the end position of the copy, so the primary's earlier
+ * transactions were applied twice. */
 bool maria_clone_is_doubtful(const struct data_settings *s);
 /* Sends a copy of the data to a replica that requests one. Called on the primary. */
 void maria_give_copies(struct data *d);

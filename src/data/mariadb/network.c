@@ -50,8 +50,8 @@ static bool list_covers(const char *list, const struct ip *ip)
         return false;
 }
 
-/* Returns true if no socket listens on the address. With SO_REUSEADDR, only a listening socket makes bind()
- * fail. */
+/* Returns true if no socket listens on the address. The test is whether bind() succeeds: with SO_REUSEADDR,
+ * only a listening socket makes it fail. */
 static bool is_unused(const struct ip *ip, uint16_t port)
 {
         struct sockaddr_storage address;

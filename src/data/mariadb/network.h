@@ -20,6 +20,6 @@ bool maria_bind_needs_wildcard(const struct data_settings *s, const struct maria
 /* Returns the address of a node that the server would look up in DNS when that node connects, or NULL if
  * there is none. */
 const char *maria_address_needs_dns(const struct data_settings *s, const struct maria_config *c);
-/* Added to the server's environment if it needs DNS. The default timeout of ten seconds would make
- * replication time out. */
+/* Environment entry that shortens the server's DNS timeout; added if the server has to look up a node's
+ * address. With the default of ten seconds, replication would time out while the name server is down. */
 #define MARIA_RESOLVER "RES_OPTIONS=timeout:1 attempts:1"

@@ -101,8 +101,9 @@ void maria_note_keep(struct data *d)
         struct maria *m = maria_of(d);
         struct note old = read_note(&d->memory), new = {0};
 
-        /* The recorded position does not apply to invalidated data. Such a replica can become synchronous
-         * again as soon as it has received everything, long before it has applied as much. */
+        /* Forget the recorded position once the data is marked as invalid. Such a replica can become
+         * synchronous again as soon as it has received everything. Its applied position may then still be
+         * behind the recorded one, which would make the data look like an old backup. */
         if (d->memory.unproven && old.end.n > 0) {
                 maria_note_forget(d);
                 return;
@@ -123,8 +124,8 @@ void maria_note_keep(struct data *d)
         if (!changed && data_now_ms() < m->noted_at + EVERY_MS)
                 return;
         new.role = role_now(m);
-        /* The server reports a transaction before it is on disk, so record the previous position, which is on
-         * disk by now. */
+        /* The server reports a transaction before it is on disk. Record the position from the previous update
+         * instead of the current one, because that position is on disk by now. */
         new.end = m->note_next.n == 0 ? m->now.all : m->note_next;
         m->note_next = m->now.all;
         m->noted_at = data_now_ms();

@@ -22,7 +22,7 @@ int maria_note_follows(struct data *d);
 bool maria_note_led(const struct data *d);
 /* Clears the recorded position, because the data is being replaced. Returns 0 or a negative errno. */
 int maria_note_forget(struct data *d);
-/* Invalidates the data if the machine crashed while the server was a replica. A replica does not sync its
- * relay log at once, so it may have lost acknowledged transactions and must catch up again. Called at
- * startup. */
+/* Invalidates the data if the machine crashed while the server was a replica, unless the replica had
+ * sync_relay_log = 1. Any other replica does not sync its relay log at once, so it may have lost acknowledged
+ * transactions and must catch up again. Called at startup. */
 void maria_note_judge_crash(struct data *d);

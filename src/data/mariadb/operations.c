@@ -49,8 +49,8 @@ static enum data_step pause_replay(struct data *d)
         return DATA_AGAIN;
 }
 
-/* Restarts the SQL thread. The server keeps its relay log, because the I/O thread is still running
- * (relay.c). */
+/* Restarts the SQL thread. This does not discard the relay log, which the server deletes only if replication
+ * is started while both threads are stopped (relay.c). */
 static void resume_replay(struct data *d)
 {
         maria_of(d)->now.slave.sql_runs = maria_do(maria_of(d), "start slave sql_thread");
@@ -96,9 +96,9 @@ static bool rebuild_begin(struct data *d, bool accept_loss)
         return true;
 }
 
-/* Stops replication and waits until the cluster removes this node from the synchronous set. The removal shows
- * that the primary works. Until then, a failover might need the local data, which maria_clone()
- * invalidates. */
+/* Stops replication and waits until the cluster removes this node from the synchronous set. Only a working
+ * primary can request that removal. Until then, a failover might need the local data, so maria_clone() must
+ * not invalidate it yet. */
 static enum data_step leave_set(struct data *d)
 {
         struct maria *m = maria_of(d);
@@ -132,8 +132,8 @@ static bool rebuild_is_done(struct data *d)
         return rebuild_has_begun && !maria_of(d)->want_clone;
 }
 
-/* Cancels the rebuild if the old data is still intact. haven-data-copy removes the group's name from the data
- * before it deletes anything, so maria_data_belongs() detects a partial deletion. */
+/* Cancels the rebuild and returns true if the old data is still intact. haven-data-copy deletes the file that
+ * names the group before it deletes any data, so maria_data_belongs() is false for partly deleted data. */
 static bool rebuild_cancel(struct data *d)
 {
         struct maria *m = maria_of(d);

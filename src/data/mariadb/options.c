@@ -51,12 +51,14 @@ void maria_options_make(const struct data *d, struct maria_options *o, bool keep
         maria_options_add(o, "--log-bin-index=%s", c->log_index);
         if (!c->expires)
                 maria_options_add(o, "--binlog-expire-logs-seconds=259200");
-        maria_options_add(o, "--slave-parallel-threads=0"); /* Set later by begin_to_follow(). */
+        /* begin_to_follow() enables parallel replication later. */
+        maria_options_add(o, "--slave-parallel-threads=0");
         maria_options_add(o, "--relay-log=" MARIA_RELAY);
         maria_options_add(o, "--relay-log-index=" MARIA_RELAY ".index");
         maria_options_add(o, "--relay-log-info-file=relay-log.info");
         maria_options_add(o, "--master-info-file=master.info");
-        /* Recovery would discard acknowledged transactions. */
+        /* Relay log recovery would discard the relay log, including transactions that this replica has
+         * acknowledged. */
         maria_options_add(o, "--relay-log-recovery=0");
         maria_options_add(o, "--log-slave-updates=1");
         maria_options_add(o, "--gtid-strict-mode=1");
@@ -65,7 +67,8 @@ void maria_options_make(const struct data *d, struct maria_options *o, bool keep
         maria_options_add(o, "--slave-exec-mode=STRICT");
         maria_options_add(o, "--slave-run-triggers-for-rbr=NO");
         maria_options_add(o, "--replicate-events-marked-for-skip=REPLICATE");
-        /* A statement can have a different result on a replica, and nothing would reveal that. */
+        /* Replicate rows, not statements. A statement can have a different result on a replica, and nothing
+         * would reveal that. */
         maria_options_add(o, "--binlog-format=ROW");
         maria_options_add(o, "--loose-debug-no-sync=0");
         maria_options_add(o, "--sync-binlog=1");

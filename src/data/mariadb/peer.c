@@ -18,10 +18,13 @@
 #define SOON_MS     50
 #define AT_ONCE_MS  20 /* Time to wait for an urgent response instead of deferring it to the next look. */
 #define PATIENCE_MS 2500
-#define GREETING_MS 5000 /* Longer, because the server first looks up the client's address (network.h). */
+/* Timeout for the server's greeting. It is longer than PATIENCE_MS because the server first looks up the
+ * client's address in DNS (network.h). */
+#define GREETING_MS 5000
 #define EVENTS_MS   5000
 #define SETTINGS_MS 10000
-#define REFUSED_MS  5000 /* A refusal during a start or a key rotation ends sooner than this. */
+/* A refusal is reported only after this time. Refusals during a start or a key rotation end sooner. */
+#define REFUSED_MS 5000
 
 #define ACCESS_DENIED 1045
 #define HOST_BLOCKED  1129
@@ -47,7 +50,8 @@ static void connect_failed(struct data *d, struct maria_peer *p)
         bool lacks_tls = code == ACCESS_DENIED && d->settings.tls != DATA_TLS_PREFER &&
                          mysql_get_ssl_cipher(p->sql) == NULL;
 
-        /* An error before the TLS handshake appears only in the text of the library's message. */
+        /* If the server rejects a blocked host before the TLS handshake, the library reports a generic error,
+         * and the server's error code appears only in the message. */
         if (code == CR_CONNECTION_ERROR && strstr(mysql_error(p->sql), "1129 - ") != NULL)
                 code = HOST_BLOCKED;
         if (code >= CR_MIN_ERROR && code <= CR_MAX_ERROR && code != CR_SSL_CONNECTION_ERROR) {
@@ -79,7 +83,8 @@ static void connect_stepped(struct data *d, struct maria_peer *p, const MYSQL *d
         }
         m->refusal[p - m->peer] = (struct maria_refusal){0};
         p->state = PEER_READY;
-        /* Defer this query until after those that a failover waits for. */
+        /* Delay the comparison of the settings, so that the queries that a failover waits for are sent
+         * first. */
         p->settings_next = data_now_ms() + PATIENCE_MS;
 }
 
@@ -89,7 +94,9 @@ static void call(struct data *d, uint8_t node)
         struct maria_peer *p = &m->peer[node];
         const struct data_node *to = &d->settings.node[node];
         unsigned seconds = PATIENCE_MS / 1000, off = 0, tcp = MYSQL_PROTOCOL_TCP;
-        /* Without verification, the library uses TLS only if the server offers it. The accounts enforce "require". */
+        /* Unless the certificate is verified, the library uses TLS only if the server offers it. For
+         * replication-tls = require, the server enforces TLS instead, through REQUIRE SSL on haven's
+         * accounts. */
         my_bool use_tls = 1, verify = d->settings.tls == DATA_TLS_VERIFY;
         MYSQL *done = NULL;
 
@@ -109,7 +116,8 @@ static void call(struct data *d, uint8_t node)
         mysql_options(p->sql, MYSQL_OPT_CONNECT_TIMEOUT, &seconds);
         mysql_options(p->sql, MYSQL_OPT_READ_TIMEOUT, &seconds);
         mysql_options(p->sql, MYSQL_OPT_WRITE_TIMEOUT, &seconds);
-        /* The library keeps a pointer to the account name until it is connected. */
+        /* The account name is stored in `m` and not on the stack, because the library keeps a pointer to it
+         * until the connection is established. */
         text_format(m->account, sizeof(m->account), MARIA_FOLLOW "%s",
                     d->settings.node[d->settings.self].name);
         p->began = data_now_ms();
@@ -124,7 +132,8 @@ static void ask(struct data *d, struct maria_peer *p, bool owner)
         struct maria *m = maria_of(d);
         const char *self = d->settings.node[d->settings.self].name;
         char question[2048];
-        /* haven-data-copy is waiting for the data (clone.c). */
+        /* While haven-data-copy is waiting for data, the query below holds the user lock that asks the
+         * primary for a copy (clone.c). */
         bool listens = m->want_clone && data_job_runs(d);
         int failed = 0;
 
@@ -251,7 +260,9 @@ static int happened(const struct maria_peer *p, bool awaited)
 
         bool greeting = p->state == PEER_CONNECTING && (p->wanted & MYSQL_WAIT_READ) != 0;
         if (data_now_ms() > p->began + (greeting ? GREETING_MS : PATIENCE_MS)) {
-                shutdown(fd.fd, SHUT_RDWR); /* With TLS, Connector/C 3.3 ignores the timeout. */
+                /* Shut the socket down, because Connector/C 3.3 ignores MYSQL_WAIT_TIMEOUT on a TLS
+                 * connection. */
+                shutdown(fd.fd, SHUT_RDWR);
                 return MYSQL_WAIT_TIMEOUT;
         }
         if (poll(&fd, 1, awaited ? AT_ONCE_MS : 0) <= 0)
@@ -261,8 +272,10 @@ static int happened(const struct maria_peer *p, bool awaited)
                ((fd.revents & POLLPRI) != 0 ? p->wanted & MYSQL_WAIT_EXCEPT : 0);
 }
 
-/* Connector/C 3.3 leaves the socket in blocking mode. Without TLS it passes MSG_DONTWAIT, but OpenSSL does not, so a read
- * from a server that has lost power would delay the failover. The library's TLS handshake needs blocking mode. */
+/* Puts the connection's socket into nonblocking mode, which Connector/C 3.3 does not do. Without TLS, the
+ * library passes MSG_DONTWAIT instead, but OpenSSL does not. A read from a server that has lost power would
+ * then block and delay the failover. Call this only after connecting, because the library's TLS handshake
+ * needs blocking mode. */
 static void make_nonblocking(MYSQL *sql)
 {
         int fd = (int)mysql_get_socket(sql), flags = fcntl(fd, F_GETFL);

@@ -31,9 +31,11 @@ struct search {
         char unreadable[DATA_TEXT]; /* Why the relay log cannot be read; "" if it can. */
 };
 
-/* Returns true if the replica has applied `g`. In the binary log, only an exact match counts, because a local
- * write on the replica takes the sequence number of the primary's next transaction. The binary log must be
- * checked because, after a crash, it can be one statement ahead of gtid_slave_pos. */
+/* Returns true if the replica has applied the transaction `g`.
+ *
+ * Besides gtid_slave_pos, the replica's own binary log is checked, because after a crash it can be one
+ * statement ahead. There, only an exact match of the GTID counts. Comparing sequence numbers would not do,
+ * because a local write on the replica takes the sequence number of the primary's next transaction. */
 static bool is_applied(const struct maria *m, struct gtid g)
 {
         return gtid_set_reaches(&m->now.applied, &(struct gtid_set){.n = 1, .at = {g}}) ||
@@ -53,8 +55,8 @@ bool maria_relay_is_applied(const struct maria *m)
         return !m->now.slave.received_unknown && are_applied(m, &m->now.slave.received);
 }
 
-/* Records the start of a transaction that is not applied yet. The event reads "BEGIN GTID 0-7-12", or lacks
- * BEGIN for a standalone statement. */
+/* Examines a GTID event, and records its position in `s` if the transaction that it begins is not applied
+ * yet. The event's text is "BEGIN GTID 0-7-12", or lacks BEGIN for a standalone statement. */
 static void examine_gtid_event(const struct maria *m, const char *file, MYSQL_ROW row, struct search *s)
 {
         const char *at = strstr(row[5], "GTID ");
@@ -77,9 +79,11 @@ static bool ends_transaction(MYSQL_ROW row, const struct search *s)
         return strcmp(row[2], "Gtid") == 0 || strcmp(row[2], "Xid") == 0 || strcmp(row[2], "XA_prepare") == 0;
 }
 
-/* Searches one relay log file. The last transaction may be incomplete, in which case it was not acknowledged.
- * If the server was killed while it wrote an event, the listing ends with an error at that event. Any other
- * error may hide transactions. */
+/* Searches one relay log file for a transaction that is complete but not applied. An incomplete transaction
+ * at the end is ignored, because the replica has not acknowledged it.
+ *
+ * If the server was killed while it wrote an event, SHOW RELAYLOG EVENTS fails at that last event, which is
+ * harmless. Any other error may hide transactions, so the log is then reported as unreadable. */
 static void search_file(struct data *d, const char *file, uint64_t from, struct search *s)
 {
         struct maria *m = maria_of(d);
@@ -186,7 +190,8 @@ static struct search find_received(struct data *d)
         char applied[GTID_TEXT];
         struct search s = {0};
 
-        /* The SQL thread may still have been running when the position was last read. */
+        /* Read the applied position again, because the SQL thread may still have been running during the
+         * look. */
         if (!maria_ask_text(m, "select @@global.gtid_slave_pos", applied, sizeof(applied)))
                 return (struct search){.interrupted = true};
         gtid_set_read(applied, &m->now.applied);
@@ -276,9 +281,9 @@ static enum data_step give_up(struct data *d, const char *why)
         return d->is.data == DATA_COPY_MARKED ? DATA_AGAIN : DATA_DONE;
 }
 
-/* The search is repeated until it finds nothing, because parallel workers may have left gaps. A single thread
- * applies the log, because starting parallel workers at a relay log position crashes the server. Any
- * replication delay is removed. */
+/* The search for unapplied transactions is repeated until it finds none, because parallel workers may have
+ * applied transactions out of order and left some out. A single thread applies the log, because starting
+ * parallel workers at a relay log position crashes the server. Any replication delay is removed. */
 enum data_step maria_execute_received(struct data *d)
 {
         struct maria *m = maria_of(d);
@@ -301,7 +306,8 @@ enum data_step maria_execute_received(struct data *d)
         bool failed = slave->sql_error != 0 && !maria_relay_tolerate(d);
         if (failed && loss_is_accepted(d))
                 return give_up(d, slave->sql_text);
-        /* The primary will send the transaction again; see maria_relay_may_discard(). */
+        /* A replica can leave the failing transaction unapplied, because the primary will send it again.
+         * maria_relay_may_discard() prevents a promotion until then. */
         if (failed && d->want.goal != DATA_LEAD)
                 return DATA_DONE;
         if (!maria_do(m, "set global slave_parallel_threads = 0") ||
@@ -329,7 +335,8 @@ bool maria_relay_may_discard(struct data *d)
 
         if (d->is.data != DATA_COPY_MARKED || (!m->relay_pending && maria_relay_is_applied(m)))
                 return true;
-        /* Only a replica that uses its confirm account has acknowledged anything. */
+        /* A replica that used its follow account has acknowledged nothing, so its relay log can be discarded
+         * safely. */
         if (!m->relay_pending && strncmp(m->now.slave.user, MARIA_CONFIRM, strlen(MARIA_CONFIRM)) != 0)
                 return true;
         data_event(

@@ -145,8 +145,8 @@ static uint32_t seconds_or(uint32_t seconds, uint32_t otherwise)
         return seconds != 0 ? seconds : otherwise;
 }
 
-/* Returns true if the server has finished starting. An error from the server shows this as well as a result
- * does. */
+/* Returns true if the server has finished starting. Any response from the server shows this, including an
+ * error. An error of the client library does not. */
 static bool is_ready(const struct maria *m)
 {
         return m->now.answers ||
@@ -156,7 +156,9 @@ static bool is_ready(const struct maria *m)
 enum data_step maria_await(struct data *d)
 {
         struct maria *m = maria_of(d);
-        /* Once a server has been up, rely on the hang probe, which does not time out on a slow response. */
+        /* Choose the clock for the timeout. For a server that has never accepted connections or is
+         * unreachable, count the time in which the look got no response. Otherwise count the time for which
+         * the hang probe (hang.h) has been blocked, so that a server that is merely slow is not killed. */
         bool unreachable =
                 m->sql_code == CR_CONNECTION_ERROR || (d->is.role == DATA_ROLE_STARTING && !is_ready(m));
         uint64_t waited = unreachable ? d->silent_ms : d->stalled_ms;
@@ -171,7 +173,8 @@ enum data_step maria_await(struct data *d)
         }
         if (maria_starts_asleep(d))
                 return DATA_AGAIN;
-        /* haven-core decides about a hung primary, because it knows whether a replica can take over. */
+        /* Never kill a primary here. haven-core decides about a hung primary, because it knows whether a
+         * replica can take over. */
         if (d->is.role == DATA_ROLE_LEADER ||
             waited < seconds_or(d->settings.start_timeout, START_SECONDS) * UINT64_C(1000)) {
                 if (d->silent_ms > 3000)
@@ -293,8 +296,8 @@ static bool somebody_waits(struct maria *m)
         return waits;
 }
 
-/* Kills the sessions that are waiting for the lock. Returns true only if there were none; returns false if
- * the query fails. */
+/* Kills the client sessions that are waiting for the global read lock to be released. Returns true if there
+ * were none. Returns false if there were some, or if the query failed. */
 static bool nobody_wants_to_write(struct maria *m)
 {
         MYSQL_RES *waiting = maria_ask(
@@ -304,9 +307,9 @@ static bool nobody_wants_to_write(struct maria *m)
         return waiting != NULL && end_each(m, waiting) == 0;
 }
 
-/* A session that is waiting for the lock wants to write, which must not happen on this server. A killed
- * session may still get the lock before it notices the kill, so the lock is released only when all such
- * sessions are gone. */
+/* A session that is blocked by the global read lock wants to write, which must not happen on a replica, so
+ * such sessions are killed. A killed session could still write if the lock were released before the session
+ * notices the kill. The lock is therefore released only when all such sessions are gone. */
 bool maria_unlock(struct data *d)
 {
         struct maria *m = maria_of(d);
@@ -331,8 +334,8 @@ bool maria_unlock(struct data *d)
 }
 
 /* Blocks all writes, and returns true if no commit is waiting for an acknowledgment. read_only stops ordinary
- * clients, and the global read lock also stops the many accounts that may bypass read_only. Both wait for
- * running statements. */
+ * clients, and the global read lock also stops the many accounts that may bypass read_only. Both have to wait
+ * for running statements, so long statements are killed first. */
 static bool lock_out(struct data *d)
 {
         struct maria *m = maria_of(d);
@@ -348,8 +351,9 @@ static bool lock_out(struct data *d)
         return !somebody_waits(m);
 }
 
-/* Commits that no replica will acknowledge can be ended only by killing the server. They are rolled back when
- * the server starts as a replica. Clients reconnect through the group's virtual IP. */
+/* If commits keep waiting for an acknowledgment that no replica will send, the only safe way to end them is
+ * to kill the server. Crash recovery rolls them back when the server starts as a replica. The clients are
+ * disconnected, and reconnect through the group's virtual IP. */
 enum data_step maria_demote(struct data *d)
 {
         struct maria *m = maria_of(d);

@@ -42,9 +42,9 @@ bool maria_leave_nothing_out(struct maria *m)
                            " global replicate_wild_do_table = '', global replicate_wild_ignore_table = ''");
 }
 
-/* Opens each MEMORY table in haven's unlogged session. The first use of such a table after a start writes a
- * TRUNCATE to the binary log, unless logging is off for the session. On a replica, that statement would take
- * the GTID of one of the primary's transactions. */
+/* Opens each MEMORY table in haven's own session, which does not write to the binary log. The first session
+ * that uses such a table after a start normally writes a TRUNCATE to the binary log. On a replica, that
+ * TRUNCATE would take the sequence number of the primary's next transaction. */
 static void open_memory_tables(struct maria *m)
 {
         char schema[2 * NAME_LEN], table[2 * NAME_LEN];
@@ -97,7 +97,8 @@ enum data_step maria_settle(struct data *d)
         m->failed = 0;
         m->damaged = false;
         m->keep_tail = false;
-        /* A running primary is taken over unchanged, except for haven's accounts. */
+        /* If the server is already running as a primary, change nothing except haven's accounts. The other
+         * steps apply only to a read-only server. */
         if (!maria_make_accounts(d) || (m->now.read_only && !take_position(d)) ||
             (m->now.read_only && !s->io_runs && !s->sql_runs && !maria_leave_nothing_out(m))) {
                 data_text(d, "cannot prepare the server for replication: %s", m->sql_error);

@@ -67,9 +67,9 @@ bool maria_connect(struct data *d)
         return m->sql != NULL;
 }
 
-/* The primary keeps a spare connection because one slow response closes the main connection, and the server
- * may refuse a new one. Privileged clients can take the slot that MariaDB reserves, and restoring a dump can
- * remove haven's account. */
+/* A primary keeps a spare connection, because haven-data closes its main connection after one slow response
+ * and may then be unable to open a new one. For example, privileged clients can use up the extra connection
+ * that MariaDB reserves for administrators, and restoring a dump can remove haven's account. */
 void maria_keep_spare(struct data *d)
 {
         struct maria *m = maria_of(d);
@@ -79,7 +79,8 @@ void maria_keep_spare(struct data *d)
                 if (m->spare != NULL)
                         mysql_close(m->spare);
                 m->spare = NULL;
-                /* Let the first clients of a new primary connect first. */
+                /* Do not open the spare connection directly after a promotion, so that the first clients can
+                 * connect sooner. */
                 m->spare_due = now + DATA_PATIENCE_MS;
                 return;
         }

@@ -1,13 +1,16 @@
-/* Resolves a deadlock of strict mode (K11), in which waiting commits keep a MariaDB replica from becoming
- * synchronous.
+/* Resolves a deadlock of strict mode (K11). In strict mode, commits wait until a replica is synchronous, but
+ * in MariaDB the waiting commits can themselves keep a replica from becoming synchronous. This happens in two
+ * ways:
  *
- * A commit that waits for an acknowledgment holds the locks that mariadb-backup needs. It also cannot be
- * acknowledged by a replica that had received it before it was allowed to acknowledge, because the
- * transaction is not sent again.
+ * - A waiting commit holds locks that mariadb-backup needs, so a replica cannot get a full copy of the
+ *   data.
+ * - A replica may have received the transaction before it was allowed to acknowledge commits. The primary
+ *   does not send the transaction again, so the acknowledgment never comes.
  *
- * KILL ends the wait, but one session waits on behalf of a whole commit group, whose other members would then
- * report success. A pending FLUSH TABLES WITH READ LOCK therefore keeps new writers out, and the waiting
- * session is killed after all others have lost their connections. */
+ * KILL ends the wait. However, one session waits on behalf of a whole commit group, and the other sessions of
+ * the group would then report success to their clients. This file therefore first keeps new writers out with
+ * a pending FLUSH TABLES WITH READ LOCK. It then disconnects the other sessions, and kills the waiting
+ * session last. */
 #include "data/mariadb/strict.h"
 
 #include "base/text.h"
@@ -61,7 +64,9 @@ static bool blocks_replica(const struct maria *m)
 
 static void end_lockout(struct maria *m)
 {
-        if (m->sql != NULL) /* A session that waits for a lock does not notice that its socket is closed. */
+        /* Kill the session explicitly, because a session that waits for a lock does not notice that its
+         * socket is closed. */
+        if (m->sql != NULL)
                 maria_do(m, "kill connection %lu", mysql_thread_id(lockout));
         mysql_close(lockout);
         lockout = NULL;

@@ -84,9 +84,10 @@ static char *const *validation_command(const struct data *d)
                              m->server, true);
 }
 
-/* Interprets the exit status and output of the validation; neither suffices alone. The server also logs
- * errors that do not keep it from starting. After an invalid value for a storage engine's option, it exits
- * with status 0 here, but could not start. */
+/* Returns true if the validation found the options valid; otherwise stores the reason in `why`. Both the exit
+ * status and the output are needed. The output alone is not enough, because the server also logs errors that
+ * do not keep it from starting. The status alone is not enough, because it is 0 even if an option of a
+ * storage engine has an invalid value. */
 static bool judge(const struct data *d, int status, const char *output, char why[static DATA_TEXT])
 {
         static const char *const signs[] = {"Error while setting value", "unknown variable", "unknown option",

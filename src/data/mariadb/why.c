@@ -62,8 +62,8 @@ void maria_why_ended(struct data *d, char why[static DATA_TEXT])
         FILE *file = fopen(log, "re");
 
         if (file != NULL) {
-                /* In a log that other starts share, the offset of this start is unknown, so read only the
-                 * end. */
+                /* In the log file that haven has set up, read from the offset at which this start began. In
+                 * the server's own error log, that offset is unknown, so read the last 16 kB. */
                 if (fseeko(file, log == m->log ? m->log_from : -16384, log == m->log ? SEEK_SET : SEEK_END) ==
                     -1)
                         (void)fseek(file, 0, SEEK_SET);
@@ -79,8 +79,8 @@ void maria_why_ended(struct data *d, char why[static DATA_TEXT])
                         }
                         if (trouble != NULL && first[0] == '\0')
                                 text_copy(first, sizeof(first), trouble);
-                        /* The unacknowledged end of the binary log contains a statement that cannot be rolled
-                         * back. */
+                        /* Crash recovery failed, because the unacknowledged transactions include a statement
+                         * that cannot be rolled back. The next start must keep them. */
                         if (strstr(line, "Cannot trim the binary log") != NULL ||
                             strstr(line, "Cannot truncate the binary log") != NULL)
                                 m->keep_tail = true;

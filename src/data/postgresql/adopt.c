@@ -63,8 +63,8 @@ static bool is_usable(struct data *d)
         return target == NULL;
 }
 
-/* Discards what this node knew about the previous data, and marks the restored data as existing nowhere
- * else. */
+/* Discards what this node knew about the previous data. Also flags the restored data as existing on no other
+ * node, so that haven never deletes it. */
 static bool forget_previous_data(struct data *d)
 {
         struct pg *pg = pg_of(d);
@@ -88,15 +88,16 @@ static enum data_step start_recovery(struct data *d)
         char program[PG_PATH], config[PG_PATH], path[PG_PATH];
         char *argv[] = {program, (char[]){"--single"}, (char[]){"-D"}, d->settings.data, config,
                         (char[]){"--recovery_target_action=promote"},
-                        /* Hot standby would require the source's max_connections. */
+                        /* With hot standby, max_connections would have to be as high as on the server that
+                         * was backed up. */
                         (char[]){"--hot_standby=off"}, (char[]){"--synchronous_standby_names="},
                         (char[]){"--log_destination=stderr"}, (char[]){"--log_min_messages=log"},
                         (char[]){"--lc_messages=C"}, (char[]){"template1"}, NULL};
 
         text_format(program, sizeof(program), "%s/postgres", pg_of(d)->place.programs);
         text_format(config, sizeof(config), "--config_file=%s", pg_of(d)->place.config);
-        /* A backup of a server under haven contains standby.signal, which takes precedence over
-         * recovery.signal. */
+        /* Remove standby.signal, which takes precedence over recovery.signal. A backup of a server under
+         * haven always contains that file. */
         (void)unlink(pg_path(d, "standby.signal", path));
         int r = data_job_start(d, JOB, argv, NULL);
         if (r != 0) {

@@ -1,9 +1,12 @@
 /* Archives the WAL that a PostgreSQL primary had not archived when it stopped.
  *
- * With archive_mode = on, a standby archives nothing and recycles such segments, and the next primary
- * considers them archived. They are therefore kept in a spool directory in pg_wal, and haven-data runs
- * archive_command for them. If the server is promoted again, its own archiver takes those that are still in
- * pg_wal. A rewind or a new copy replaces pg_wal, so the files are moved out of the data directory in the
+ * With archive_mode = on, such segments would never reach the archive. The former primary restarts as a
+ * standby, which archives nothing and recycles them, and the next primary considers them archived already.
+ * haven-data therefore keeps them in a subdirectory of pg_wal (the "spool"), and runs archive_command for
+ * them itself.
+ *
+ * If the server is promoted again, its own archiver takes over the segments that are still in pg_wal. A
+ * rewind or a new copy replaces pg_wal, so the spooled files are moved out of the data directory in the
  * meantime. */
 #include "data/postgresql/pg.h"
 
@@ -20,11 +23,12 @@
 
 #define SPOOL                                                                                                \
         "pg_wal/pgsql_tmp.haven-unarchived" /* pg_rewind does not copy names with this prefix from its source. */
-#define OUTSIDE    "haven-unarchived"
-#define STATUS     "pg_wal/archive_status"
-#define READY      ".ready"
-#define RETRY_MS   2000
-#define RETURN_MS  10000 /* In a switchover, the former primary returns sooner than this. */
+#define OUTSIDE  "haven-unarchived"
+#define STATUS   "pg_wal/archive_status"
+#define READY    ".ready"
+#define RETRY_MS 2000
+/* Delay before warning that the former primary is missing. In a switchover, it returns sooner than this. */
+#define RETURN_MS  10000
 #define COMMAND_MS 20000
 
 static char *path_in(const struct data *d, const char *directory, const char *name, const char *suffix,
@@ -82,9 +86,11 @@ static void mark_archived(const struct data *d, const char *name)
                 (void)pg_sync_parent(done);
 }
 
-/* Adds a file to the spool. A hard link is safe only if the server will not recycle the segment, which would
- * overwrite it. Copying is slow, so after a copy without `by_link` the function returns 1 to make the caller
- * continue later. Otherwise returns 0 or a negative errno. */
+/* Adds a WAL file to the spool, as a hard link if `by_link` is set and otherwise as a copy. A link is safe
+ * only if the server will not recycle the segment, which would overwrite it.
+ *
+ * Returns 0 or a negative errno. Without `by_link`, returns 1 after it has copied a file; copying is slow, so
+ * the caller should continue in a later iteration. */
 static int spool_file(const struct data *d, const char *name, bool by_link)
 {
         char from[PG_PATH], to[PG_PATH];
@@ -126,9 +132,9 @@ static int spool(const struct data *d, bool by_link, bool crashed)
         return r;
 }
 
-/* Moves the first WAL file from the directory `from` to `to`. Returns 1, 0 if there is none, or a negative
- * errno. A file that shares its inode with a segment in pg_wal is copied, because pg_rewind overwrites
- * segments in place. */
+/* Moves the first WAL file from the directory `from` to `to`. Returns 1 if a file was moved, 0 if there is
+ * none, or a negative errno. A file that shares its inode with a segment in pg_wal is copied, because
+ * pg_rewind overwrites segments in place. */
 static int move_one(const char *from, const char *to)
 {
         char name[PG_WAL_NAME], source[PG_PATH], target[PG_PATH];
@@ -214,10 +220,12 @@ enum data_step pg_archive_move_out(struct data *d)
          * directory. */
         if (pg_is_absent(pg_path(d, STATUS, from)) || pg_is_foreign(d))
                 return DATA_DONE;
-        /* Do not spool after an interrupted rewind, which has left the .ready files of its source. */
+        /* Spool any remaining files, except after an interrupted rewind. The .ready files may then have come
+         * from the primary that pg_rewind was copying from. */
         int r = pg_of(d)->archive.mode == PG_ARCHIVE_OFF || pg_of(d)->replacing ? 0 : spool(d, true, false);
         if (r == 0 && find_next(pg_path(d, SPOOL, from), "", name) > 0) {
-                /* All later files conflict too; they are kept with this data directory. */
+                /* The primary uses this file's timeline number for different WAL, so neither this file nor
+                 * the later ones may be archived. They stay in the old data directory. */
                 if (is_in_conflict(d, name))
                         return DATA_DONE;
                 mark_archived(d, name); /* Keeps the file from being spooled again. */
@@ -273,7 +281,8 @@ void pg_archive_hand_back(const struct data *d)
                 const char *name = entry->d_name;
 
                 if (d->side.name != NULL && strcmp(name, pg_of(d)->archive.name) == 0)
-                        /* haven's command is archiving this file; it stays in the spool if that fails. */
+                        /* haven's own archive_command is working on this file, so keep the server's archiver
+                         * away from it. The file stays in the spool if the command fails. */
                         mark_archived(d, name);
                 else if (is_wal_file(name) && access(path_in(d, STATUS, name, READY, path), F_OK) == 0 &&
                          access(path_in(d, "pg_wal", name, "", path), F_OK) == 0)
@@ -282,8 +291,9 @@ void pg_archive_hand_back(const struct data *d)
         closedir(dir);
 }
 
-/* Handles a spooled file when there is no archive_command. Only a primary's own archiver can run an
- * archive_library. */
+/* Handles a spooled file when there is no archive_command that haven could run, for example because the
+ * server uses an archive_library. A primary passes the file to its own archiver. Otherwise the operator is
+ * asked to archive the file. */
 static void archive_without_command(struct data *d)
 {
         struct pg *pg = pg_of(d);
@@ -431,11 +441,12 @@ void pg_archive_look(struct data *d, bool thorough)
         }
         if (d->leading)
                 return;
-        /* After one of its processes has crashed, the server restarts as a standby by itself, so its files
-         * have not been spooled. */
+        /* Spool unarchived files while the standby runs, too. After one of its processes has crashed, a
+         * primary restarts as a standby by itself, so haven had no chance to spool them before the start. */
         if (pg->archive.mode == PG_ARCHIVE_ON && (thorough || pg->archive.copying))
                 pg->archive.copying = spool(d, false, false) > 0;
-        /* Until the histories are compared, the files may have the same names as different files of the primary. */
+        /* A former primary must not archive until its history has been compared with the new primary's
+         * (PG_MARK_PROMOTED). Its files could have the same names as different files of the new primary. */
         archive_spooled(d, find_next(outside, "", name),
                         d->want.goal == DATA_FOLLOW && !leaving && !pg_is_foreign(d) &&
                                 !pg_has_mark(d, PG_MARK_PROMOTED));

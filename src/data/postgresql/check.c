@@ -73,8 +73,9 @@ static void check_rules(const struct data *d)
                        path, notes.demands_tls);
 }
 
-/* Reports a port that haven would not find. The server might get its port from the command line or from
- * PGPORT. Also, a node without data has no configuration file if that file is in the data directory. */
+/* Reports a port that haven would not know unless haven.conf sets it. There are two such cases. The running
+ * server may have got its port from the command line or from PGPORT. Or the port is set only in a file inside
+ * the data directory, which a new replica does not have yet. */
 static void check_port(const struct data *d)
 {
         const struct pg *pg = pg_of(d);
@@ -92,8 +93,9 @@ static void check_port(const struct data *d)
                        port, path, port);
 }
 
-/* Reports a command-line option, given as NAME=VALUE, that would be lost under haven. Debian's pg_ctlcluster
- * passes the file locations itself, so these are expected. */
+/* Reports an option of the server's command line, given as NAME=VALUE, that would be lost when haven starts
+ * the server. The options with which Debian's pg_ctlcluster passes the usual file locations are not
+ * reported. */
 static void check_option(const struct data *d, char *option)
 {
         const struct pg *pg = pg_of(d);

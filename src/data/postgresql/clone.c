@@ -157,7 +157,8 @@ static void tell_progress(struct data *d)
                           start);
 }
 
-/* Removes the marks that a copy or rewind has brought from its source. */
+/* Removes the flag files (enum pg_mark) that a copy or rewind has brought along from the primary, and creates
+ * standby.signal. */
 static void forget_origin(const struct data *d)
 {
         (void)pg_signal_write(d);
@@ -180,15 +181,17 @@ static int make_way(const char *old)
         return rename(old, numbered) == 0 ? 0 : -errno;
 }
 
-/* Renames the copy `made` to `data`, and the previous data to `old`. The previous data never has the name of
- * an unfinished copy, even briefly, because such a directory would be removed after a crash. */
+/* Renames the new copy `made` to `data`, and the previous data to `old`. The copy is first renamed to `old`
+ * and then exchanged with `data`. Exchanging `made` and `data` directly would briefly give the previous data
+ * the name of an unfinished copy, and after a crash haven would delete it. Returns 0 or a negative errno. */
 static int exchange(const char *data, const char *made, const char *old)
 {
         int r = rename(made, old) == 0 ? pg_sync_parent(old) : -errno;
 
         if (r == 0 && renameat2(AT_FDCWD, old, AT_FDCWD, data, RENAME_EXCHANGE) == 0)
                 return pg_sync_parent(old);
-        /* There is no data yet, or the file system cannot exchange names. */
+        /* The exchange failed, because there is no data directory yet or the file system does not support it.
+         * Use separate renames instead. */
         if (r != 0 || rename(old, made) == -1 || (rename(data, old) == -1 && errno != ENOENT))
                 return r != 0 ? r : -errno;
         if (rename(made, data) == 0)
@@ -198,8 +201,9 @@ static int exchange(const char *data, const char *made, const char *old)
         return r;
 }
 
-/* Returns true if the primary is known to have all of the old data. The remains of an interrupted rewind are
- * useless, and the rewind began only after the same check. */
+/* Returns true if the old data may be deleted, because the primary is known to have all of it. Data that an
+ * interrupted rewind has left behind may be deleted too: it is unusable, and the rewind began only after the
+ * same check. */
 static bool may_discard(const struct data *d)
 {
         const struct pg *pg = pg_of(d);
@@ -270,8 +274,9 @@ static bool removal_has_failed(const struct data *d)
         return data_job_ended(d, "remove") && !ended_well(d);
 }
 
-/* Handles a failed copy. DATA_FAILED is returned only after the partial copy has been removed, because the
- * exit of that job would cut the retry delay short. */
+/* Handles a failed pg_basebackup, and starts a job that removes the partial copy. pg_clone() returns
+ * DATA_FAILED only after that job has ended. If the failure were returned now, the job's exit would wake the
+ * main loop and cut the retry delay short. */
 static enum data_step fail_copy(struct data *d)
 {
         char why[DATA_TEXT];

@@ -1,9 +1,9 @@
 /* Finds PostgreSQL settings with which a commit is acknowledged before a synchronous replica has it on
  * disk.
  *
- * Server-wide settings and the default of subscriptions are overridden, because they predate replication. A
- * setting for one role, database or subscription is a deliberate exception by the administrator, so it is
- * only reported. */
+ * haven overrides such a setting if it is server-wide or is the default of a subscription, because it was not
+ * chosen with replication in mind. A setting for one role, database or subscription is a deliberate exception
+ * by the administrator, so it is only reported. */
 #include "data/postgresql/pg.h"
 
 #include "base/text.h"

@@ -10,8 +10,8 @@
 #define EQUAL_MS     30000 /* Interval after a comparison that found no difference. */
 #define DIFFERENT_MS 10000
 
-/* Omits the settings that are specific to a node or to its replication role, and those that a session, role
- * or database has overridden. */
+/* Lists the settings to compare. Omits those that are specific to a node or to its replication role, and
+ * those that a session, role or database has overridden. */
 static const char settings_sql[] =
         "select name, reset_val, source <> 'default', vartype <> 'string', current_setting(name) from pg_settings "
         "where source in ('default', 'configuration file') and context <> 'internal' and name !~ "

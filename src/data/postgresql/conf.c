@@ -17,10 +17,12 @@
 #define DEPTH_MAX 10 /* Maximum include depth, as in PostgreSQL. */
 #define BLANKS    " \t\r"
 
-/* Parameters that earlier haven releases replaced in postgresql.auto.conf at each start; these entries are
- * obsolete. Those releases did the same with limits such as max_connections, but those lines are kept,
- * because they might be the only trace of the user's value. Their listen_addresses = '*' is kept too, because
- * clients might depend on any of the addresses. */
+/* Parameters that earlier haven releases wrote to postgresql.auto.conf at each start. In a file from such a
+ * release, these entries are obsolete.
+ *
+ * Those releases wrote other parameters too, which are deliberately not listed. A limit such as
+ * max_connections might be the only record of the user's value. listen_addresses = '*' stays because clients
+ * might depend on any of the addresses. */
 static const char *const legacy_names[] = {"hba_file",
                                            "port",
                                            "hot_standby",
@@ -199,7 +201,8 @@ static void read_line(struct pg_conf *conf, char *text, const char *file, unsign
 static void read_file(struct pg_conf *conf, const char *path, bool optional, int depth)
 {
         conf->incomplete |= depth > DEPTH_MAX;
-        if (conf->incomplete && depth > 0) /* This also ends recursive includes. */
+        /* Follow no further includes after an error. This also stops files that include each other. */
+        if (conf->incomplete && depth > 0)
                 return;
         char *text = pg_conf_load(path), *at = text, *line;
 

@@ -29,8 +29,9 @@ void pg_delay_keep(struct data *d)
 
         if (pg->seen.delay == d->want.delay || (d->want.delay == 0 && !is_set_by_haven(d)))
                 return;
-        /* A server that an earlier release started has no role file, so restart it. A value set with ALTER
-         * SYSTEM would be copied to other nodes. */
+        /* The delay belongs in haven's role file (settings.h), because a value set with ALTER SYSTEM would be
+         * copied to other nodes. A server that an earlier haven release started does not read that file, so
+         * it must be restarted. */
         if (!pg_uses_main_file(d))
                 pg->restart = !d->want.alone;
         else

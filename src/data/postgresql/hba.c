@@ -217,8 +217,9 @@ static void write_replication_rules(const struct data *d, FILE *to, const char *
         fputs("host all,replication " PG_ROLE " all reject\nlocal all,replication " PG_ROLE " reject\n", to);
 }
 
-/* Copies the user's rules, and inserts haven's local rule as late as possible: before the first rule that
- * could lock haven out. */
+/* Copies the user's rules, and inserts the rule that lets haven-data connect locally without a password. That
+ * rule goes as late as possible, so that it overrides as little as possible: directly before the first rule
+ * that could lock haven-data out. */
 static void write_user_rules(const struct data *d, FILE *to, const char *at, const char *directory,
                              struct pg_hba_notes *notes)
 {
@@ -316,14 +317,15 @@ static unsigned int next_user_rule(const char **at, char to[static LINE_SIZE])
         return 0;
 }
 
-/* Rules can contain passwords, so only line numbers are reported. */
+/* The description contains only line numbers, because rules can contain passwords. */
 bool pg_hba_differs(const char *ours, const char *theirs, char *to, size_t size)
 {
         const char *our_maps = strstr(ours, MAPS), *their_maps = strstr(theirs, MAPS);
         char a[LINE_SIZE], b[LINE_SIZE];
         unsigned int here, there;
 
-        if (our_maps == NULL || their_maps == NULL) /* An earlier release wrote the file. */
+        /* An earlier haven release wrote one of the files, so they cannot be compared. */
+        if (our_maps == NULL || their_maps == NULL)
                 return false;
         do {
                 here = next_user_rule(&ours, a);

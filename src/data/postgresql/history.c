@@ -18,7 +18,8 @@ static struct {
                 HISTORY_UNCHECKED, /* This process started the server. */
                 /* The server started from a new copy or a rewind, and is not consistent yet. */
                 HISTORY_COPIED,
-                /* The server does not become consistent, so it may connect before the comparison. */
+                /* The server cannot finish starting without more WAL, so it may connect to the primary before
+                 * the comparison. */
                 HISTORY_NEEDS_WAL,
                 HISTORY_ACCEPTED
         } phase;
@@ -56,15 +57,17 @@ void pg_history_keep(struct data *d)
                 help_to_start(d);
         else if (state.phase == HISTORY_NEEDS_WAL ||
                  (state.phase == HISTORY_COPIED && (!pg_has_owner(d) || pg_is_unique(d))))
-                /* A backup that an administrator has restored counts as unique. */
+                /* Compare the WAL after all. Data that is unique did not come from haven's own copy; it can
+                 * be a backup that an administrator has restored. */
                 state.phase = HISTORY_UNCHECKED;
         else if (pg_has_owner(d) && !pg_history_is_due(d))
                 pg_history_accept(d);
 }
 
-/* Returns true if a server that was already running is a connected member of the synchronous set. A restarted
- * haven-core sets want.mark only after haven-data's first report, and disconnecting until then would stall
- * the primary's commits. */
+/* Returns true if a server that was already running is in the synchronous set and is configured to replicate.
+ * Such a server needs no comparison. The test uses want.set instead of want.mark, because a restarted
+ * haven-core sets want.mark only after haven-data's first report. Disconnecting the replica until then would
+ * stall the primary's commits. */
 static bool was_left_synchronous(const struct data *d)
 {
         return (d->want.set >> d->settings.self & 1) != 0 && pg_of(d)->seen.conninfo[0] != '\0';
@@ -80,8 +83,9 @@ bool pg_history_is_due(const struct data *d)
         }
 }
 
-/* An asynchronous replica keeps an existing connection, because it never counts as synchronous. A delayed
- * replica would not reconnect until its delay had passed. */
+/* An asynchronous replica may keep an existing connection while the comparison is due, because it never
+ * counts as synchronous. If a delayed replica were disconnected, it would not reconnect until its delay had
+ * passed. */
 bool pg_history_blocks_connection(const struct data *d)
 {
         const struct pg_seen *seen = &pg_of(d)->seen;
@@ -95,9 +99,9 @@ bool pg_history_blocks_connection(const struct data *d)
         return strcmp(seen->conninfo, conninfo) != 0;
 }
 
-/* Returns true if the server has replayed its local WAL and is running restore_command. A server with a slow
- * restore_command runs it repeatedly, and never visibly waits at the end of its WAL. That command is the only
- * child that the startup process can have. */
+/* Returns true if the server has replayed its local WAL and is running restore_command to look for more. If
+ * that command is slow, the server runs it again and again, and is never seen to wait at the end of its WAL.
+ * A running restore_command is detected as a child of the startup process, which has no other children. */
 static bool waits_for_archive(struct data *d)
 {
         const struct pg *pg = pg_of(d);

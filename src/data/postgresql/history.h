@@ -5,16 +5,20 @@
  * reuse both for different WAL. A replica would stream that WAL without an error and count as synchronous,
  * although it has different data.
  *
- * The WAL must be compared (owner.c) after each start of the server, and in each new epoch. No comparison is
- * needed for a new copy, nor for a running replica that is in the synchronous set of the new epoch, so it
- * does not delay a failover. */
+ * The WAL must be compared (owner.c) after each start of the server, and in each new epoch. There are two
+ * exceptions: data that has just been copied or rewound, and a running replica that is in the synchronous set
+ * of the new epoch. Because of the second exception, the comparison does not delay a failover.
+ *
+ * A server that cannot finish starting without more WAL may connect before the comparison. An asynchronous
+ * replica may keep its existing connection until the comparison. */
 #pragma once
 
 #include "data/engine.h"
 
 /* Resets the state for a new server process. Call this before the configuration for a start is written. */
 void pg_history_before_start(const struct data *d);
-/* Updates the state. Call this in each step of a replica, both while its server starts and while it runs. */
+/* Updates the record of whether the WAL still has to be compared. Call this in each step of a replica, both
+ * while its server starts and while it runs. */
 void pg_history_keep(struct data *d);
 /* Returns true if the WAL must be compared with the primary's. */
 bool pg_history_is_due(const struct data *d);

@@ -1,10 +1,12 @@
 /* Protects PostgreSQL data that may exist only on this node.
  *
- * Files in the data directory (enum pg_mark) record where its content came from. Each contains the name of
- * the node that created it, because a replica of an earlier release keeps the marks that a copy or rewind
- * brings from the primary. A directory that may be unique is never rewound or deleted; it is replaced by a
- * new copy and kept (clone.c). For any other directory, the configuration files and the WAL that the primary
- * lacks are saved first. */
+ * Flag files in the data directory ("marks", enum pg_mark) record where its content came from. Each mark
+ * contains the name of the node that created it, and other nodes ignore it. This is needed because a copy or
+ * rewind brings the primary's marks along, and earlier haven releases do not remove them.
+ *
+ * A directory that may have unique data is never rewound or deleted; it is replaced by a new copy and kept
+ * (clone.c). Before any other directory is rewound or replaced, its configuration files and the WAL that the
+ * primary lacks are saved. */
 #include "data/postgresql/pg.h"
 
 #include "base/file.h"
@@ -26,7 +28,8 @@ static const char *const marks[PG_MARKS] = {[PG_MARK_FOREIGN] = PG_FOREIGN_FILE,
                                             [PG_MARK_PROMOTED] = "haven.promoted",
                                             [PG_MARK_PROMOTING] = "haven.promoting"};
 
-/* A mark that is empty, incomplete or unreadable counts as this node's. */
+/* A mark counts unless it clearly names another node. An empty, incomplete or unreadable file therefore
+ * counts as this node's mark. */
 bool pg_has_mark(const struct data *d, enum pg_mark mark)
 {
         char path[PG_PATH], name[DATA_NAME + 2] = "";
@@ -46,11 +49,13 @@ int pg_mark(const struct data *d, enum pg_mark mark)
 
         if (access(pg_path(d, marks[mark], path), F_OK) == 0 && pg_has_mark(d, mark))
                 return 0;
-        (void)unlink(path); /* An overwritten file could name the other node again after a power failure. */
+        /* Delete another node's mark instead of overwriting it. After a power failure, an overwritten file
+         * could have its old contents again. */
+        (void)unlink(path);
         int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
         if (fd == -1)
                 return -errno;
-        /* The file stays empty on a full disk. */
+        /* On a full disk, this write fails. The empty file still counts as this node's mark. */
         (void)dprintf(fd, "%s\n", d->settings.node[d->settings.self].name);
         close(fd);
         return mark == PG_MARK_PROMOTED || mark == PG_MARK_PROMOTING ? 0 : pg_touch(path);
@@ -60,7 +65,8 @@ void pg_unmark(const struct data *d, enum pg_mark mark)
 {
         char path[PG_PATH];
 
-        /* On a frozen file system, unlink() blocks even if there is no such file. */
+        /* Test for the file first, because on a frozen file system, unlink() blocks even if there is no such
+         * file. */
         if (!pg_is_absent(pg_path(d, marks[mark], path)) && unlink(path) == 0 && mark != PG_MARK_PROMOTING)
                 (void)pg_sync_parent(path);
 }

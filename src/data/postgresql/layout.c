@@ -27,7 +27,9 @@
 struct part {
         const char *name;
         char link[PG_PATH], target[PG_PATH];
-        char journal[PG_PATH]; /* The future link, which exists while the files are being moved. */
+        /* Path of a symbolic link to the destination of a move. It exists only during the move, so that a
+         * move can be resumed after a crash, and then replaces `link`. */
+        char journal[PG_PATH];
         char prefix[16]; /* Prefix of a tablespace's directory for this major version; "" for the WAL. */
 };
 
@@ -203,8 +205,9 @@ static int record_read(const char *record, char to[static PG_PATH])
         return n < 0 ? (int)n : to[0] == '/' ? 0 : -EBADMSG;
 }
 
-/* Chooses the path of a temporary variant. The path is recorded before the variant exists, so that it is
- * found after a crash. Its ID differs between servers, and between parts that have the same home. */
+/* Chooses the path of a temporary variant. The path is recorded next to the state file before the variant
+ * exists, so that the variant is found after a crash. The number at the end of the path is a hash of the data
+ * directory and the part's name, so that servers or parts with the same home get different paths. */
 static int temporary_variant(const struct data *d, const char *name, const char *path, const char *kind,
                              char to[static PG_PATH])
 {
@@ -250,8 +253,9 @@ static bool belongs_to(const struct part *p, const char *entry)
                starts_with(entry, "pgsql_tmp.haven-");
 }
 
-/* Returns true if the part can be moved into `directory`. A directory that contains a kept variant is not
- * free, because pg_rewind deletes everything that the primary does not have. */
+/* Returns true if the part can be moved into `directory`, which must not already have files of that part. The
+ * directory must not contain a variant with kept data either, because pg_rewind would delete it, like
+ * everything that the primary does not have. */
 static bool is_free(const struct part *p, const char *directory)
 {
         DIR *dir = opendir(directory);

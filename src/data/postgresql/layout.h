@@ -36,7 +36,9 @@ int pg_layout_home(const struct data *d, const char *name, const char *on_primar
 int pg_layout_stage(const struct data *d, const char *name, const char *home, char to[static PG_PATH]);
 /* The next two functions require that the server is stopped. They return false and set the status text on
  * failure. */
-/* Moves all parts out of their homes, before the data directory is replaced or discarded. */
+/* Moves the WAL and the tablespaces out of their homes, before the data directory is replaced or discarded.
+ * With `keep`, they go to "old" variants; otherwise they go to "discarded" variants, which are deleted
+ * later. */
 bool pg_layout_set_aside(struct data *d, bool keep);
 /* Completes an interrupted move, and moves each part to its home if that is free. Must be called before a
  * start. */

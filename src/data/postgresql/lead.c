@@ -114,14 +114,14 @@ static bool prepare_promotion(struct data *d)
         }
         if (!pg->commit_checked)
                 pg_commit_look(d, false);
-        /* The findings about this data as a replica no longer apply. */
+        /* The results of comparing this data with the previous primary no longer apply. */
         pg->worthless = pg->diverged = pg->needs_clone = pg->swapping = false;
         pg_archive_hand_back(d);
         return pg_unlogged_restore(d) && enter_epoch(d);
 }
 
-/* Marks the data as unique while there is no synchronous replica. Such commits exist only on this node until
- * a replica has caught up. */
+/* Flags the data as unique (PG_MARK_UNIQUE) while there is no synchronous replica, because commits then exist
+ * only on this node. Removes the flag once a replica has caught up. */
 static void mark_if_alone(struct data *d, uint64_t nodes)
 {
         if (nodes == 0) {
@@ -212,7 +212,8 @@ static bool make_role(struct data *d)
                 PGresult *granted = pg_ask(pg->conn, DATA_PATIENCE_MS, grants, PG_SIMPLE, NULL, NULL);
                 done = done && granted != NULL;
                 PQclear(granted);
-                /* PUBLIC may have lost this privilege, and a former primary needs it to rejoin. */
+                /* The replication role may not have this privilege through PUBLIC, and a former primary needs
+                 * it to run pg_rewind. */
                 (void)pg_do(pg->conn, DATA_PATIENCE_MS, "grant connect on database postgres to " PG_ROLE);
         }
         PQclear(r);
@@ -281,7 +282,8 @@ static void begin_house(struct data *d)
                 pg_slots_keep(d);
                 pg->prepared = make_role(d);
                 pg_checkpoint(d,
-                              /* pg_rewind on other nodes reads the new timeline from the control file. */
+                              /* The checkpoint writes the new timeline to the control file, where pg_rewind
+                               * on other nodes reads it. */
                               false);
         }
 }

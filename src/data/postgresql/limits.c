@@ -1,11 +1,13 @@
-/* Lets the user lower max_connections and the other limits that a PostgreSQL standby shares with its
- * primary.
+/* Lets the user lower max_connections and the other limits that must be at least as high on a PostgreSQL
+ * standby as on its primary.
  *
  * A standby does not start with a lower limit than the one in pg_control, and only a server that starts as a
- * primary records a lower one there. Every start under haven is a start as a standby, with the limits raised
- * as far as necessary. A server with raised limits is therefore restarted once as a primary, right after its
- * promotion and before haven reports it as the primary. That takes time, so it is done only after a clean
- * shutdown of the previous primary, never in a failover. */
+ * primary records a lower one there. haven starts every server as a standby, and raises the limits on the
+ * command line as far as necessary. A lower value would therefore never take effect.
+ *
+ * To solve this, a server with raised limits is restarted once as a primary, right after its promotion and
+ * before haven reports it as the primary. That takes time, so it is done only after a clean shutdown of the
+ * previous primary, never in a failover. */
 #include "data/postgresql/settings.h"
 
 #include "base/text.h"
@@ -92,8 +94,8 @@ static bool primary_was_shut_down(struct data *d)
         return last != NULL && strstr(last, "desc: CHECKPOINT_SHUTDOWN") != NULL;
 }
 
-/* The restart is not attempted with settings with which it has already failed, nor with files that are known
- * to be invalid. */
+/* No restart is planned if the configuration files are known to be invalid, or if a restart has already
+ * failed with the same files. */
 void pg_limits_plan(struct data *d)
 {
         struct pg *pg = pg_of(d);

@@ -24,7 +24,9 @@ static enum data_replay replay(struct data *d)
                                : DATA_REPLAY_OTHER;
         if (!pg->seen.up)
                 return DATA_REPLAY_UNKNOWN;
-        /* No commit waits for a delayed replica, and its pause might be all that preserves deleted data. */
+        /* A paused replica that has lost its connection is reported as cut off, which ends the pause. A
+         * delayed replica stays paused, because no commit waits for it, and its pause might be all that
+         * preserves data that was deleted on the primary. */
         if (pg->seen.paused)
                 return pg->seen.streams || d->want.delay != 0 ? DATA_REPLAY_PAUSED : DATA_REPLAY_CUT_OFF;
         if (!pg->seen.streams && pg_delay_holds(d))

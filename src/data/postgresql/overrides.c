@@ -15,9 +15,13 @@
 
 /* When and where an override is applied. */
 enum place {
-        IF_DIFFERENT, /* If the user's value differs; for a parameter that needs a restart. */
-        ALWAYS,       /* Always, on the command line; for a parameter that a reload could change. */
-        ONE_START,    /* On the command line only, for the current start. */
+        /* Only if the user's value differs, and normally in haven's main file. Used mainly for parameters
+         * that need a restart. */
+        IF_DIFFERENT,
+        /* Always, and on the command line, so that a later reload of the user's files cannot change the
+         * parameter. */
+        ALWAYS,
+        ONE_START, /* On the command line only, for the current start. */
 };
 
 static const struct {
@@ -171,8 +175,9 @@ static unsigned long long clamp(unsigned long long value, unsigned long long lea
         return value < least ? least : value > most ? most : value;
 }
 
-/* Sizes WAL retention according to the disk. A wal_keep_size that was set with ALTER SYSTEM, and any explicit
- * limit for slots, is the administrator's decision and is kept. */
+/* Sizes WAL retention (wal_keep_size and max_slot_wal_keep_size) according to the size of the disk. These
+ * values are left alone as the administrator's decision: a wal_keep_size that is larger than haven's or was
+ * set with ALTER SYSTEM, and any explicit max_slot_wal_keep_size. */
 static void override_retention(const struct data *d)
 {
         const struct pg_entry *keep = pg_conf_find(conf_of(d), "wal_keep_size");
@@ -213,7 +218,8 @@ static void override_recovery(const struct data *d)
                 override(d, recovery_targets[i], "", "", IF_DIFFERENT,
                          "a recovery target would end replication and prevent a promotion");
         override(d, "promote_trigger_file", "", "", IF_DIFFERENT, "only haven may promote the server");
-        /* With a slow restore_command, the server never visibly waits at the end of its own WAL. */
+        /* Turn restore_command off for a former primary. haven must see that the server has reached the end
+         * of its own WAL before it can compare the histories, and a slow restore_command would hide that. */
         if (pg_has_mark(d, PG_MARK_PROMOTED))
                 override(
                         d, "restore_command", "", "", ONE_START,
@@ -258,7 +264,8 @@ bool pg_prevents_start(const struct data *d, char to[static DATA_TEXT])
                         e->value, e->file, e->line, d->settings.data);
                 return true;
         }
-        /* As a standby, the server would replay past the target. */
+        /* Refuse an unfinished point-in-time recovery. haven would start the server as a standby, which would
+         * replay past the recovery target. */
         for (size_t i = 0; i < COUNT(recovery_targets); i++)
                 if (pg_conf_value(conf_of(d), recovery_targets[i], "")[0] != '\0' &&
                     access(pg_path(d, "recovery.signal", path), F_OK) == 0) {

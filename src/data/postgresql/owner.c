@@ -41,8 +41,8 @@ static void standby_name(const struct data *d, char to[static DATA_NAME + 16])
         text_format(to, DATA_NAME + 16, "%s%s", PG_STANDBY_NAME, d->settings.node[d->settings.self].name);
 }
 
-/* The password is not included. It is in a file outside the data directory, so that a copy of this node's
- * data cannot connect as this node. */
+/* The connection string names a password file instead of containing the password. That file is outside the
+ * data directory, so that a copy of this node's data cannot connect as this node. */
 void pg_owner_conninfo(const struct data *d, char *to, size_t size)
 {
         const struct data_node *owner = &d->settings.node[d->want.owner];
@@ -58,7 +58,7 @@ void pg_owner_conninfo(const struct data *d, char *to, size_t size)
         pg_conninfo_add(to, size, "application_name", name);
         pg_conninfo_add(to, size, "connect_timeout", "2");
         pg_conninfo_add(to, size, "tcp_user_timeout", "5000");
-        /* Applies to this connection only. */
+        /* Setting the timeout here leaves it unchanged for the primary's other replication clients. */
         pg_conninfo_add(to, size, "options", "-c wal_sender_timeout=5s");
         if (d->settings.tls != DATA_TLS_PREFER) {
                 pg_conninfo_add(to, size, "sslmode", ssl_mode(d));
@@ -135,9 +135,9 @@ static enum pg_verdict verdict_of_error(const char *state)
         return strcmp(state, "XX000") == 0 ? PG_HAS_DIVERGED : PG_OWNER_SILENT;
 }
 
-/* Requests the WAL from position `from`, as the replica would, and classifies the response. At the exact end
- * of a timeline, the primary responds with the next timeline, which must be tested too because its WAL may be
- * gone. */
+/* Tests whether the replica could stream from the primary, by requesting the WAL from position `from` as the
+ * replica would. If `from` is exactly the end of a timeline, the primary only responds with the number of the
+ * next timeline. That timeline is then requested too, because its WAL may be gone. */
 static enum pg_verdict try_to_stream(struct data *d, PGconn *conn, uint32_t timeline, uint64_t from)
 {
         char sql[96], state[6] = "", *bytes = NULL;
@@ -234,8 +234,9 @@ static bool find_fork(struct data *d, PGconn *conn, uint32_t ours, uint32_t thei
         own[n > 0 ? n : 0] = '\0';
         pg_of(d)->fork = n < 0 ? 0 : pg_history_fork(own, ours, history, theirs);
         text_format(line, sizeof(line), "\n%u\t", ours);
-        /* If it were the same timeline, it would have begun at the same position and have the same
-         * history. */
+        /* The number is reused if the primary also has a timeline with this number, but a different history
+         * before it. The same timeline would have begun at the same position, and so have the same history
+         * file. */
         *ret_same_number = n >= 0 && (ours == theirs || strstr(history, line) != NULL) &&
                            strncmp(history, own, (size_t)n) != 0;
         PQclear(r);
@@ -293,8 +294,8 @@ static bool receive(PGconn *conn, uint64_t until)
         return data_now_ms() < until && (poll(&p, 1, 50) <= 0 || PQconsumeInput(conn) == 1);
 }
 
-/* Classifies the result with which the primary ends or refuses the stream. If the primary no longer has that
- * WAL, there is nothing to compare. */
+/* Classifies the result with which the primary ends or refuses the stream for compare_wal(). If the primary
+ * no longer has that WAL, there is nothing to compare, so no difference is assumed. */
 static enum pg_verdict verdict_of_result(PGresult *result)
 {
         const char *state = PQresultErrorField(result, PG_DIAG_SQLSTATE);
@@ -371,10 +372,11 @@ static bool cannot_replay(struct data *d)
         return pg->seen.exhausted && data_now_ms() >= pg->stuck_since + STUCK_MS;
 }
 
-/* Returns true if the primary has accepted writes outside haven's control. Such a restored server may have
- * stayed on its timeline. Its history then contains this replica's position, but its WAL does not continue
- * the replica's. compare_wal() cannot detect that, because the WAL receiver has overwritten the last local
- * segment. */
+/* Returns true if the primary has accepted writes outside haven's control, for example after it was restored
+ * from a backup. Such a server may have stayed on its old timeline. This replica's position then seems to be
+ * in the primary's history, although the primary's WAL does not continue the replica's. compare_wal() cannot
+ * detect that, because the replica's WAL receiver has already overwritten the last local segment with the
+ * primary's. */
 static bool primary_is_foreign(struct data *d)
 {
         char why[DATA_TEXT];
@@ -399,7 +401,8 @@ static enum pg_verdict compare(struct data *d, PGconn *conn, uint32_t theirs, ui
         if (!find_fork(d, conn, ours, theirs, &same_number))
                 return PG_OWNER_SILENT;
         enum pg_verdict verdict = same_number ? PG_SAME_NUMBER : try_to_stream(d, conn, ours, from);
-        /* The replica is ahead of the primary on the same timeline. */
+        /* The replica is ahead of the primary on the same timeline, so the primary will write different WAL
+         * at positions that the replica already has. */
         if (verdict == PG_HAS_DIVERGED && ours == theirs)
                 verdict = PG_SAME_NUMBER;
         if (verdict == PG_CAN_FOLLOW && (pg_has_mark(d, PG_MARK_PROMOTED) || pg_history_is_due(d)))
@@ -407,7 +410,9 @@ static enum pg_verdict compare(struct data *d, PGconn *conn, uint32_t theirs, ui
         if (verdict == PG_CAN_FOLLOW && cannot_replay(d) && primary_is_foreign(d))
                 verdict = PG_SAME_NUMBER;
         if (verdict == PG_LOG_IS_GONE &&
-            !pg->seen.exhausted) { /* The end of the local WAL is not known yet. */
+            /* The replica may still have the needed WAL itself, so wait until it has replayed all of its
+             * own. */
+            !pg->seen.exhausted) {
                 data_text(d, "replaying the local WAL");
                 return PG_OWNER_NOT_YET;
         }

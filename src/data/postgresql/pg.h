@@ -102,7 +102,8 @@ enum pg_warning {
 enum pg_archive_mode { PG_ARCHIVE_ON, PG_ARCHIVE_OFF, PG_ARCHIVE_ALWAYS };
 
 struct pg_archive {
-        /* Bit of the node from which this node last replicated; 0 once that node has returned. */
+        /* The node from which this node last replicated, as a bit mask. After a promotion, that is the former
+         * primary, which may have unarchived WAL. 0 once that node has returned. */
         uint64_t former;
         uint64_t former_due;
         /* archive_mode in the user's files; assumed to be on until they are read. */
@@ -135,7 +136,7 @@ struct pg_files {
         bool followed;      /* haven's files have been generated from the current files. */
         bool reload_due;
         int hba_error;     /* Result of the last pg_hba_write(); an error if negative. */
-        uint32_t reported; /* Digest of the overrides in the last event. */
+        uint32_t reported; /* Digest of the list of overrides that was last logged as an event. */
 };
 
 enum pg_limits_phase {
@@ -148,8 +149,10 @@ enum pg_limits_phase {
 
 struct pg_limits {
         enum pg_limits_phase phase;
-        struct epoch epoch;    /* Epoch of the promotion. */
-        uint32_t tried;        /* Digest of the files with which the restart has not succeeded. */
+        struct epoch epoch; /* Epoch of the promotion. */
+        /* Digest of the configuration files with which the last restart was attempted; 0 once a restart has
+         * succeeded. */
+        uint32_t tried;
         uint64_t restart_from; /* Earliest time for the next restart of a replica with raised limits. */
 };
 
@@ -182,12 +185,14 @@ struct pg {
         int starts_failed;
 
         /* Synchronous replication (wait.c). */
-        bool defined;                   /* Commits are known to check synchronous_standby_names. */
-        uint64_t asked;                 /* The nodes of the last pg_wait_set(). */
-        bool asked_any;                 /* `asked` is valid. */
-        uint64_t waits;                 /* The nodes that commits are known to wait for. */
-        char proven[4096];              /* The last list that every WAL sender is known to have read. */
-        uint64_t since[DATA_NODES_MAX]; /* Position that each replica must have flushed to be complete. */
+        bool defined;      /* Commits are known to honor synchronous_standby_names; see the top of wait.c. */
+        uint64_t asked;    /* The nodes of the last pg_wait_set(). */
+        bool asked_any;    /* `asked` is valid. */
+        uint64_t waits;    /* The nodes that commits are known to wait for. */
+        char proven[4096]; /* The last list that every WAL sender is known to have read. */
+        /* For each replica, the position at which commits began to wait for it. Once it has flushed that
+         * position, it has every acknowledged commit. */
+        uint64_t since[DATA_NODES_MAX];
         uint64_t heard[DATA_NODES_MAX]; /* When each replica last sent a reply. */
         char reply[DATA_NODES_MAX][48];
 
@@ -197,7 +202,8 @@ struct pg {
         bool replacing; /* A rewind or deletion is incomplete, so the data must not be started. */
         char defined_for[40];
 
-        /* A received position and its time, for measuring the lag when it is replayed. */
+        /* For measuring the lag: a WAL position that is not replayed yet, and the time at which it was
+         * received. */
         uint64_t mark, mark_at;
         uint64_t position_saved, position_next;
         bool position_proven;
@@ -227,7 +233,8 @@ struct pg {
          * unknown. */
         uint64_t fork;
         uint64_t stuck_at,
-                /* The position after which received WAL is not being replayed, and since when. */
+                /* The position at which replay stands although more WAL has been received, and the time since
+                 * which it has stood there. */
                 stuck_since;
         uint8_t judged_by; /* The primary to which `fork`, `diverged` and `worthless` refer. */
 
@@ -313,14 +320,15 @@ bool pg_passfile_write(struct data *d);
 /* Starting and stopping (server.c). */
 enum data_step pg_start(struct data *d); /* Starts a standby; DATA_AGAIN until it responds. */
 enum data_step pg_stop(struct data *d);  /* DATA_AGAIN until the server has exited, then DATA_DONE. */
-/* Returns true if a server that is shutting down no longer serves anyone, although its process may still
- * exist. */
+/* Returns true if a server that is shutting down has written its shutdown checkpoint and sent all WAL to its
+ * replicas. Its process may still exist. */
 bool pg_has_ended(const struct data *d);
 
 /* The restart after a promotion that applies lower limits (limits.c). */
-void pg_limits_plan(struct data *d); /* Call immediately before the promotion. */
-/* Returns true during the restart. The server is then not inspected, and pg_limits_restart() is the only
- * step. */
+/* Decides whether the server is restarted after its promotion. Call this immediately before the promotion. */
+void pg_limits_plan(struct data *d);
+/* Returns true while that restart is in progress. The engine then skips its look, and must call
+ * pg_limits_restart() instead of its normal step. */
 bool pg_limits_restarting(const struct data *d);
 void pg_limits_before_look(struct data *d);
 void pg_limits_after_look(struct data *d);
@@ -338,17 +346,19 @@ void pg_check(struct data *d);
 
 /* Synchronous replication (wait.c). */
 /* Builds the value of synchronous_standby_names for `nodes`. Each node gets a different position than in the
- * current list, so that the priorities show which WAL senders have read the new one. For an empty set, the
- * value is "", or PG_NOBODY in strict mode. */
+ * current list. A WAL sender reports its position as its priority, which then shows whether it has read the
+ * new list. For an empty set, the value is "", or PG_NOBODY in strict mode. */
 void pg_wait_list(const struct data *d, uint64_t nodes, char *to, size_t size);
 /* Returns the nodes that a value of synchronous_standby_names names. */
 uint64_t pg_wait_nodes(const struct data *d, const char *list);
-/* Fills in `waits`, `complete`, `answers`, `told` and `follower` of d->is. */
+/* Queries the state of the replicas, and fills in `waits`, `complete`, `answers`, `told` and `follower` of
+ * d->is. */
 void pg_wait_look(struct data *d);
 /* Ends the connections of unresponsive and asynchronous replicas. Called before a shutdown. */
 void pg_wait_give_up(struct data *d);
-/* Starts a checkpoint in the background. With `proves`, its completion proves that commits check
- * synchronous_standby_names, which was empty before. */
+/* Starts a checkpoint in the background. Set `proves` if synchronous_standby_names has just become nonempty.
+ * The completion of the checkpoint then proves that commits honor the setting (see wait.c), and sets
+ * pg->defined. */
 void pg_checkpoint(struct data *d, bool proves);
 /* Takes one step toward making commits wait for `nodes`. Returns true once that is in effect. */
 bool pg_wait_set(struct data *d, uint64_t nodes);
@@ -370,9 +380,10 @@ enum pg_verdict {
         PG_IS_ANOTHER,  /* The primary has a different system identifier. */
 };
 enum pg_verdict pg_owner_judge(struct data *d);
-/* Repairs a server that cannot start because it has the primary's newer timeline history, but diverged from
- * it before its last checkpoint. Deletes those history files, so that the server can start and then be
- * rewound; unique data gets a new copy instead. Returns true if it changed anything. */
+/* Repairs a replica that cannot start because of timeline history files that it has received from the
+ * primary. PostgreSQL refuses to start if the newest history branched off before the replica's last
+ * checkpoint. The function deletes those files, so that the server can start and then be rewound. If the data
+ * may exist on no other node, it requests a new copy instead. Returns true if it did either. */
 bool pg_owner_forget(struct data *d);
 
 /* Resynchronization (clone.c). */
@@ -387,8 +398,8 @@ bool pg_clone_end(struct data *d);
 /* Removes the remains of an abandoned copy. Called periodically while the server runs. */
 void pg_clone_tidy(struct data *d);
 
-/* Replication slots for the other nodes (slots.c). Every server has them, so that they exist as soon as it is
- * promoted. The slots on a replica retain no WAL. */
+/* Replication slots for the other nodes (slots.c). A replica has these slots too, so that they already exist
+ * when it is promoted; until then, they retain no WAL. */
 void pg_slot_name(const struct data *d, uint8_t node, char *to, size_t size);
 void pg_slots_keep(struct data *d);
 bool pg_slot_create(PGconn *conn, const char *name, bool reserve_wal);
@@ -460,10 +471,11 @@ uint64_t pg_history_fork(const char *ours, uint32_t our_timeline, const char *th
 enum pg_mark {
         /* The server was a primary outside haven's control, so its history cannot be trusted. */
         PG_MARK_FOREIGN,
-        /* The data was found or restored, or has commits that were acknowledged without a replica. */
+        /* The data may exist on no other node: it predates haven, was restored from a backup, or has commits
+         * that no replica has confirmed. */
         PG_MARK_UNIQUE,
-        /* Other nodes may not know the local timeline, so it must be compared with the primary's before
-         * connecting. */
+        /* The server has been promoted, and other nodes may not know its timeline. Before it replicates
+         * again, its history must be compared with the primary's. */
         PG_MARK_PROMOTED,
         PG_MARK_PROMOTING, /* standby.signal may be missing because haven has promoted the server. */
         PG_MARKS
@@ -472,9 +484,11 @@ bool pg_has_mark(const struct data *d, enum pg_mark mark);
 int pg_mark(const struct data *d, enum pg_mark mark);
 void pg_unmark(const struct data *d, enum pg_mark mark);
 bool pg_is_foreign(const struct data *d);
-/* Returns true if the whole data directory must be kept in case it cannot replicate as it is. */
+/* Returns true if the data may exist on no other node. If such data cannot replicate as it is, the whole data
+ * directory is kept instead of being rewound or deleted. */
 bool pg_is_unique(const struct data *d);
-/* Returns true if pg_wal still has all the WAL after `fork`. */
+/* Returns true if pg_wal still has all the WAL after `fork`, the position at which the local WAL diverges
+ * from the primary's. pg_keep_save() can then save everything that only this node has. */
 bool pg_keep_is_possible(const struct data *d, uint64_t fork);
 /* Saves the configuration files and the WAL after `fork` in pg->saved. Returns false and sets the status text
  * on failure. */
@@ -482,10 +496,12 @@ bool pg_keep_save(struct data *d, uint64_t fork);
 
 /* Preservation of UNLOGGED tables (unlogged.c). The functions return false and set the status text on
  * failure. */
-bool pg_unlogged_stash(struct data *d, uint32_t state, uint64_t checkpoint); /* Call before a start. */
-bool pg_unlogged_restore(struct data *d);  /* Call immediately before the promotion. */
-bool pg_unlogged_promoted(struct data *d); /* Call when recovery has ended. */
-void pg_unlogged_expire(struct data *d);   /* Call on a running standby. */
+/* Saves the tables' files; call before a start. */
+bool pg_unlogged_stash(struct data *d, uint32_t state, uint64_t checkpoint);
+bool pg_unlogged_restore(struct data *d);  /* Puts the files back; call immediately before the promotion. */
+bool pg_unlogged_promoted(struct data *d); /* Removes the saved files; call when recovery has ended. */
+/* Discards the saved files once they are outdated; call on a running standby. */
+void pg_unlogged_expire(struct data *d);
 /* pg_each_database() calls `visit` for the directory of each database in each tablespace. It stops at the
  * first nonzero result, and returns that result. */
 typedef int pg_visit(const char *directory, void *user);
@@ -500,15 +516,17 @@ void pg_unlogged_report(struct data *d);
 void pg_unlogged_reindex(struct data *d, bool search);
 
 /* WAL that a former primary has not archived (archive.c). */
-/* Spools the unarchived WAL before a start. If *ret_any is set, the server must not recycle segments. Returns
- * false and sets the status text on failure. */
+/* Sets the unarchived WAL files aside in a spool directory, before a start. `state` is the cluster state from
+ * pg_control. If *ret_any is set, the spool has files, which can be hard links to segments, so the server
+ * must not recycle segments. Returns false and sets the status text on failure. */
 bool pg_archive_spool(struct data *d, uint32_t state, bool *ret_any);
 /* Returns the spooled files to the server's own archiver. Call this before the promotion. */
 void pg_archive_hand_back(const struct data *d);
 /* Takes one step toward moving the spool out of the data directory. Call this before pg_wal is overwritten or
  * replaced. */
 enum data_step pg_archive_move_out(struct data *d);
-/* Clears the .ready files that a rewind has copied from its source, which archives those segments itself. */
+/* Clears the .ready files that a rewind has copied from its source, which archives those segments itself.
+ * Does nothing with archive_mode = always. */
 void pg_archive_rewound(const struct data *d);
 /* Returns false while archive_command is running. Terminates the command if it takes too long. */
 bool pg_archive_is_idle(struct data *d);

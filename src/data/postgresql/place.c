@@ -315,8 +315,8 @@ bool pg_is_fresh(const struct data *d)
         return c->known && !c->in_production && c->next_oid < FIRST_USER_OBJECT;
 }
 
-/* Returns true if the process is a PostgreSQL process in the data directory. The process ID may have been
- * reused. */
+/* Returns true if `pid` is a PostgreSQL process whose working directory is `data`. The check is needed
+ * because the process ID in an old PID file may have been reused. */
 static bool is_server(pid_t pid, const char *data)
 {
         char path[64], there[PATH_MAX], name[32] = "";

@@ -54,7 +54,8 @@ static int begin(struct data *d)
         d->own = pg;
         read_note(d);
         pg_place_find(d);
-        /* A running server rereads this file when it connects; the password changes with the cluster key. */
+        /* Rewrite the password file now: the cluster key may have changed, and a running server rereads the
+         * file. */
         (void)pg_passfile_write(d);
         return 0;
 }
@@ -153,7 +154,8 @@ static bool ask_server(struct data *d)
                               .delaying = pg_value(r, 0, 13)[0] == 't',
                               .delay = (uint32_t)pg_number(r, 0, 14),
                               .streams = !PQgetisnull(r, 0, 9)};
-        /* After a start, the received position is the beginning of a WAL segment. */
+        /* Take the later position: after a start, the received one falls back to the beginning of a WAL
+         * segment. */
         s->position = pg_number(r, 0, 6) > s->replayed ? pg_number(r, 0, 6) : s->replayed;
         text_copy(s->started, sizeof(s->started), pg_value(r, 0, 1));
         for (char *c = s->started; *c != '\0'; c++)
@@ -163,13 +165,14 @@ static bool ask_server(struct data *d)
         text_copy(s->names, sizeof(s->names), pg_value(r, 0, 2));
         text_copy(s->conninfo, sizeof(s->conninfo), pg_value(r, 0, 3));
         text_copy(s->from, sizeof(s->from), pg_value(r, 0, 9));
-        /* The clock may be set back. */
+        /* A negative age means that the clock was set back. */
         s->silent_ms = pg_value(r, 0, 10)[0] == '-' ? 0 : pg_number(r, 0, 10);
         PQclear(r);
         return true;
 }
 
-/* Records a position that the data is known to have. It must end at a complete record, to survive a crash. */
+/* Periodically records the WAL position in the state file, for judge_running(). Only a position that is
+ * certain to survive a crash is recorded, so a partly flushed WAL record must not be included. */
 static void remember_position(struct data *d)
 {
         struct pg *pg = pg_of(d);
@@ -230,7 +233,8 @@ static bool is_unused(struct data *d)
         return unused;
 }
 
-/* Detects restored data by its position (K7). An old backup has a valid marker if the set has not changed. */
+/* Detects restored data by comparing its WAL position with the recorded one (K7). The marker alone does not
+ * reveal an old backup if the synchronous set has not changed since the backup was taken. */
 static enum data_copy judge_running(struct data *d)
 {
         struct pg *pg = pg_of(d);
@@ -417,8 +421,9 @@ static void look_at_server(struct data *d)
                 keep_house(d);
 }
 
-/* Marks data that did not come from haven's replication, because it may exist nowhere else. This must happen
- * before the state file declares the data unproven, which a new copy or a rewind does too. */
+/* Flags data that did not come from haven's replication as unique, so that it is never deleted. This must
+ * happen before the state file records the data as invalid (`unproven`). After that, such data cannot be told
+ * apart from a new copy or a rewind. */
 static void mark_if_found(struct data *d)
 {
         enum data_copy copy = d->is.data;
@@ -458,7 +463,8 @@ static void plan_repair(struct data *d, bool can_rewind)
         pg->needs_clone = !pg->diverged;
 }
 
-/* Periodically compares a replica that is not streaming with the primary, and acts on the result. */
+/* Periodically compares a replica with the primary, and acts on the result. Called while the replica is not
+ * streaming, or while the comparison of its WAL is due (history.h). */
 static enum data_step find_out(struct data *d)
 {
         struct pg *pg = pg_of(d);
@@ -487,7 +493,8 @@ static enum data_step find_out(struct data *d)
         case PG_SAME_NUMBER:
         case PG_LOG_IS_GONE: plan_repair(d, verdict == PG_HAS_DIVERGED); return DATA_AGAIN;
         case PG_IS_ANOTHER:
-                if (is_unused(d)) { /* The package of a new release created this database. */
+                /* An unused database, such as one that a package created, may be replaced. */
+                if (is_unused(d)) {
                         pg->needs_clone = true;
                         return DATA_AGAIN;
                 }
@@ -550,9 +557,10 @@ static enum data_step follow_running(struct data *d, bool nobody)
         return DATA_DONE;
 }
 
-/* Restores the marker after a rewind. The server accepts connections only once it has all that the primary
- * had at the rewind. Since then, the primary has waited for this node, or haven-core knows of a set without
- * it. */
+/* Restores the marker after a rewind, if the data had one before. This is safe because the server accepts
+ * connections only when its data is consistent and includes all that the primary had at the rewind. Since
+ * then, either the primary has waited for this node, or haven-core knows of a synchronous set without this
+ * node. */
 static void count_again(struct data *d)
 {
         struct pg *pg = pg_of(d);

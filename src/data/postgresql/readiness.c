@@ -66,8 +66,8 @@ static void check_files(struct data *d)
                 pg_warn_clear(d, PG_WARN_CONFIG);
 }
 
-/* Returns true if a socket listens on the address. With SO_REUSEADDR, only a listening socket makes bind()
- * fail. */
+/* Returns true if a socket listens on the address. The test is whether bind() fails: with SO_REUSEADDR, only
+ * a listening socket makes it fail. */
 static bool is_listening(const struct data *d, const struct ip *ip)
 {
         struct sockaddr_storage address;
@@ -95,8 +95,8 @@ static bool find_deaf_address(const struct data *d, char to[static IP_TEXT])
                ip_format(&ip, to) != NULL;
 }
 
-/* Connects to this server as a replica would after a promotion. Errors that do not concern TLS are reported
- * elsewhere. */
+/* Tests the server's TLS setup by connecting to it as a replica would after this server's promotion. Only TLS
+ * errors are recorded here; other errors are reported elsewhere. */
 static void probe_tls(struct data *d)
 {
         struct pg_readiness *state = &pg_of(d)->readiness;
@@ -140,8 +140,9 @@ static void check_promotion(struct data *d)
                 pg_warn_clear(d, PG_WARN_PROMOTION);
 }
 
-/* Returns false if the command line already sets the parameter to haven's value. PostgreSQL reports an error
- * in pg_file_settings for as long as the command line overrides a parameter. */
+/* Returns true if the error that pg_file_settings shows for the parameter really calls for a restart. It does
+ * not if the command line already sets the parameter to haven's value. PostgreSQL then reports an error for
+ * as long as the command line overrides the parameter. */
 static bool is_pending(const struct data *d, const char *name)
 {
         const struct pg_override *o = pg_override_find(pg_overrides_make(d, NULL), name);

@@ -28,8 +28,9 @@ static const char *primary_name(const struct data *d)
         return d->settings.node[d->want.owner].name;
 }
 
-/* Returns true if the primary is known to have all of the local data. An interrupted rewind or deletion began
- * only after the same check. */
+/* Returns true if the primary is known to have all of the local data. Also returns true after an interrupted
+ * rewind or deletion (pg->replacing), because those begin only after the same check, or after an operator has
+ * accepted the loss. */
 static bool primary_has_everything(const struct data *d)
 {
         const struct pg *pg = pg_of(d);
@@ -48,7 +49,8 @@ bool pg_rebuild_begin(struct data *d, bool accept_loss)
                 data_text(d, "pg_rewind is resynchronizing this replica; wait until it has finished");
                 return false;
         }
-        /* The primary sends WAL only to a replica whose own WAL is a part of the primary's history. */
+        /* A replica that is streaming has not diverged, because the primary sends WAL only to a replica whose
+         * own WAL is a part of the primary's history. */
         if (pg_operations.replay(d) == DATA_REPLAY_RUNS) {
                 pg->worthless = !pg_is_unique(d);
                 pg->fork = UINT64_MAX;
@@ -76,7 +78,8 @@ static void find_bulk(const struct data *d, glob_t *ret_paths)
                 data[n++] = *c;
         }
         data[n] = '\0';
-        /* Another release may use the same tablespace directory. */
+        /* Match only this version's subdirectory, because another PostgreSQL version may use the same
+         * tablespace directory. */
         text_format(tablespaces, sizeof(tablespaces), "pg_tblspc/*/PG_%d_*", pg_of(d)->place.version);
         const char *const parts[] = {"base", tablespaces, "pg_wal/0???????????????????????"};
         *ret_paths = (glob_t){0};
@@ -157,7 +160,8 @@ static enum data_step give_up_data(struct data *d)
                 data_text(d, "cannot write the state file %s: %s", d->settings.memory, data_error_text(-r));
                 return DATA_FAILED;
         }
-        (void)pg_signal_write(d); /* Keeps the remains from being treated as unique data. */
+        /* Without standby.signal, the remains would look like unique data from outside haven, and be kept. */
+        (void)pg_signal_write(d);
         pg_unmark(d, PG_MARK_FOREIGN);
         data_event(d, "deleting this replica's data, because the disk has no room for a second copy; %s",
                    proven ? "the primary has all acknowledged writes"
@@ -171,8 +175,8 @@ enum data_step pg_rebuild_prepare(struct data *d)
 
         if (pg->shortage_count == 0 || rebuild.deleted || data_job_runs(d) || d->want.alone)
                 return DATA_DONE;
-        /* The removal from the synchronous set shows that the primary works, and that no failover depends on
-         * this data. */
+        /* Delete nothing until the cluster has removed this node from the synchronous set. The removal shows
+         * that the primary works, and that no failover depends on this data. */
         if ((d->want.set >> d->settings.self & 1) != 0) {
                 data_text(d, "waiting until %s no longer counts this replica as synchronous",
                           primary_name(d));

@@ -59,7 +59,9 @@ static void read_why(const struct data *d, char *to, size_t size)
                 const char *said = fatal != NULL ? fatal + 8 : panic != NULL ? panic + 8 : NULL;
 
                 if (said != NULL && strstr(pg->why, said) != NULL)
-                        continue; /* This only rejected a premature connection from haven-data. */
+                        /* This message only rejected an early connection attempt by haven-data; it is not why
+                         * the start failed. */
+                        continue;
                 if (said != NULL)
                         text_copy(to, size, said);
                 else if (to[0] == '\0' && strstr(line, "postgres: ") != NULL)
@@ -151,8 +153,9 @@ static void turn_log(const struct pg *pg)
         (void)rename(pg->place.log, old);
 }
 
-/* Prepares the data directory for a start as a standby. Such a start destroys some data that only a primary
- * has, and hides that the server was a primary. */
+/* Prepares the data directory for a start as a standby. Such a start would destroy the contents of UNLOGGED
+ * tables and recycle unarchived WAL, so both are saved first. It would also hide that the server was a
+ * primary outside haven, so that is recorded in a flag file. */
 static bool prepare_files(struct data *d, bool *ret_spooled)
 {
         char path[PG_PATH];
@@ -164,7 +167,8 @@ static bool prepare_files(struct data *d, bool *ret_spooled)
                 data_text(d, "cannot read %s/global/pg_control: %s", d->settings.data, data_error_text(-r));
                 return false;
         }
-        /* A base backup has the marks of its source, and may need the primary's WAL to start. */
+        /* In a base backup, PG_MARK_PROMOTED was inherited from the primary. Remove it, because it would keep
+         * the server from fetching the WAL that it needs to start. */
         if (access(pg_path(d, "backup_label", path), F_OK) == 0)
                 pg_unmark(d, PG_MARK_PROMOTED);
         r = pg_is_foreign(d) ? pg_mark(d, PG_MARK_FOREIGN) : 0;
@@ -198,9 +202,10 @@ static bool read_settings(struct data *d)
         return false;
 }
 
-/* Makes it possible to start data that was last used with wal_level = minimal, from which a standby cannot
- * start. If the server was a primary outside haven and was shut down cleanly, a run in single-user mode,
- * where no client can connect, records the higher level. */
+/* Lets a server start whose data was last used with wal_level = minimal, which a standby refuses. If the
+ * server was a primary outside haven and was shut down cleanly, the function runs it once in single-user mode
+ * with a higher wal_level. That records the new level, and no client can connect. Returns false and sets the
+ * status text if the level is still minimal. */
 static bool raise_wal_level(struct data *d)
 {
         const struct pg *pg = pg_of(d);
@@ -286,9 +291,11 @@ static enum data_step launch(struct data *d, const struct pg_control *control, b
                 return DATA_FAILED;
         }
         pg->start_began = data_now_ms();
-        pg->defined = true; /* The list of synchronous replicas is set from the start. */
+        /* synchronous_standby_names is nonempty from the start, so commits honor it (wait.c). */
+        pg->defined = true;
         pg->defined_for[0] = '\0';
-        pg->house_due = 0; /* The warnings describe the previous server process. */
+        /* Run the periodic checks at once, because the warnings describe the previous server process. */
+        pg->house_due = 0;
         if (pg->starts_failed == 0)
                 data_text(d, "starting the server");
         return DATA_AGAIN;
@@ -334,7 +341,8 @@ enum data_step pg_start_as_primary(struct data *d)
         int r = pg_mark(d, PG_MARK_PROMOTING);
         if (r == 0)
                 r = pg_sync(d->settings.data);
-        /* A promotion leaves the recovery.signal of a restored backup behind, and it would begin another recovery. */
+        /* Remove recovery.signal too. The promotion of a restored backup leaves it behind, and it would begin
+         * another recovery. */
         if (r == 0 && unlink(pg_path(d, "recovery.signal", path)) == -1 && errno != ENOENT)
                 r = -errno;
         if (r == 0 && unlink(pg_path(d, "standby.signal", path)) == -1 && errno != ENOENT)
@@ -417,9 +425,10 @@ static void await_end(const struct data *d)
                 usleep(5000);
 }
 
-/* Uses a fast shutdown, which sends all WAL to the connected replicas. It gets four fifths of the stop
- * timeout, because haven-core kills all processes when the timeout expires. After that, an immediate shutdown
- * and finally SIGKILL are used, which require crash recovery at the next start. */
+/* The function begins with a fast shutdown, which sends all WAL to the connected replicas. That shutdown gets
+ * only four fifths of the stop timeout, because haven-core kills all processes when the timeout expires. It
+ * is followed by an immediate shutdown and finally by SIGKILL, both of which require crash recovery at the
+ * next start. */
 enum data_step pg_stop(struct data *d)
 {
         struct pg *pg = pg_of(d);
@@ -428,7 +437,8 @@ enum data_step pg_stop(struct data *d)
         pid_t pid = pg->running.pid != 0 ? pg->running.pid : d->server.pid;
 
         if (pid == 0 && !pg->running.leftovers) {
-                pg->start_began = pg->flush_began = 0; /* This exit is not a failed start. */
+                /* Keep pg_start() from mistaking this exit for a failed start. */
+                pg->start_began = pg->flush_began = 0;
                 return DATA_DONE;
         }
         if (pid == 0 || (pg->stopping != pid && writes_pages(d)))

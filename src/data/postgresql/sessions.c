@@ -68,9 +68,9 @@ static bool are_new_sessions_locked_out(struct data *d)
         return false;
 }
 
-/* Waiting for another session is not a hang. The statement timeout turns such a wait into an error, which
- * counts as a response. The search path is set because the probe runs as a superuser, and the owner of the
- * database can change the default. */
+/* A probe that waits for a lock of another session must not count as a hang. The statement timeout turns such
+ * a wait into an error, which counts as a response. The search path is set explicitly because the probe runs
+ * as a superuser, and the owner of the database could otherwise choose which functions it calls. */
 bool pg_probe(struct data *d)
 {
         const struct pg *pg = pg_of(d);
@@ -102,9 +102,10 @@ bool pg_probe(struct data *d)
         return true;
 }
 
-/* Replay waits for conflicting queries for up to max_standby_streaming_delay, even after a promotion request.
- * For a lock conflict, the server shows which sessions hold the lock. In other conflicts, any session with a
- * snapshot may be the cause. */
+/* Replay waits for conflicting queries for up to max_standby_streaming_delay, even after a promotion request,
+ * so their sessions are terminated. For a lock conflict, only the sessions that hold the lock are terminated.
+ * For any other conflict, the server does not show the cause, so all sessions that have a snapshot are
+ * terminated. */
 unsigned pg_unblock(struct data *d)
 {
         static const char sql[] =

@@ -188,7 +188,9 @@ static void save_last_valid(const struct data *d)
                         pg_conf_print(to, conf->entry[i].name, conf->entry[i].value);
         last_valid_path(d, path);
         if (fclose(to) != 0 || pg_conf_store(path, t.bytes) < 0)
-                (void)unlink(path); /* Older settings must not come back. */
+                /* Delete the previous copy, so that outdated settings are never used as the last valid
+                 * ones. */
+                (void)unlink(path);
         free(t.bytes);
 }
 
@@ -259,7 +261,8 @@ void pg_hba_follow(struct data *d)
 {
         struct pg_files *f = &pg_of(d)->files;
 
-        /* Invalid files might have lost the line that names the user's pg_hba.conf. */
+        /* Skip this while the configuration files are invalid, because the hba_file line that names the
+         * user's pg_hba.conf might then be missing. */
         if (f->validated && !f->blocks_reload && !f->conf.incomplete) {
                 f->hba_error = pg_hba_write(d);
                 f->reload_due |= f->hba_error > 0;
@@ -301,8 +304,9 @@ static bool is_altered(const struct pg_conf *conf, const char *name)
 }
 
 /* Sets a parameter in the role file. PostgreSQL rejects a whole reload if any file has a syntax error or an
- * unknown parameter. In that case, the server is given the last valid settings until pg_settings_follow()
- * finds the user's files repaired. */
+ * unknown parameter, so such an error in the user's files would block the change. In that case, haven's main
+ * file is made to include the last valid copy of the user's settings instead. pg_settings_follow() undoes
+ * this once the user's files are repaired. */
 static bool set_in_role_file(struct data *d, const char *name, const char *value)
 {
         const struct pg_files *f = &pg_of(d)->files;
@@ -346,7 +350,8 @@ bool pg_role_file_write(struct data *d)
         struct text t;
         FILE *to = text_begin(&t);
 
-        /* After a rewind, the server needs the primary's WAL before it accepts connections. */
+        /* Name the primary already before the start, because after a rewind, the server needs the primary's
+         * WAL before it accepts connections. */
         if (pg_may_replicate(d)) {
                 pg_owner_conninfo(d, conninfo, sizeof(conninfo));
                 pg_slot_name(d, d->settings.self, slot, sizeof(slot));
@@ -357,7 +362,8 @@ bool pg_role_file_write(struct data *d)
         pg_conf_print(to, "primary_slot_name", slot);
         if (pg_delay_value(d, delay) != NULL)
                 pg_conf_print(to, PG_DELAY, delay);
-        /* Commits would wait while the first segment of a new timeline is zeroed. */
+        /* Do not fill new WAL segments with zeros at first. After a promotion, commits would otherwise wait
+         * while the first segment of the new timeline is filled. */
         pg_conf_print(to, "wal_init_zero", "off");
         return text_store(d, &t, pg_path(d, PG_ROLE_FILE, path)) >= 0;
 }

@@ -72,7 +72,7 @@ bool pg_option_read(const struct data *d, const char *name, char *to, size_t siz
 
 /* Findings of pg_hba_make(), for `haven check` (hba.c). */
 struct pg_hba_notes {
-        /* Line of the rule over which haven's local rule takes precedence; 0 if there is none. */
+        /* Line of the user's rule that haven's own local rule overrides; 0 if there is none. */
         unsigned int hidden;
         bool added;               /* haven had to add a local rule. */
         unsigned int demands_tls; /* The first line with a hostssl rule; 0 if there is none. */

@@ -21,7 +21,9 @@ void pg_slot_name(const struct data *d, uint8_t node, char *to, size_t size)
                         continue;
                 changed = true;
         }
-        if (changed) /* Two node names could otherwise map to the same slot name. */
+        /* Append a hash of the original name, because two node names could otherwise map to the same slot
+         * name. */
+        if (changed)
                 text_format(to + n, size - n, "_%08x", (unsigned int)text_id(name));
 }
 

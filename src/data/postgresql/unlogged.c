@@ -304,11 +304,13 @@ static bool succeeded(struct data *d, int r)
 static int stash_all(const struct data *d, uint64_t checkpoint)
 {
         bool any = false;
-        bool same = stashed_checkpoint(d) == checkpoint; /* The last start failed. */
+        /* If the stash already belongs to this checkpoint, it is from a start that failed, and can be
+         * reused. */
+        bool same = stashed_checkpoint(d) == checkpoint;
         int r = same ? 0 : discard(d);
 
         if (r == 0 && !same)
-                /* Left by an attempt that ended before writing the marker. */
+                /* Also remove any stash that an interrupted attempt has left without writing the marker. */
                 r = pg_each_database(d, remove_stash, NULL);
         if (r == 0)
                 r = pg_each_database(d, stash_database, &any);

@@ -11,7 +11,9 @@
 #include <string.h>
 #include <unistd.h>
 
-#define NAMES_MS 60000 /* Maximum interval for reading the names, because renaming a table changes no file. */
+/* The names are read at least this often even if the files are unchanged, because renaming a table changes no
+ * file. */
+#define NAMES_MS 60000
 
 struct survey {
         struct data *d;
@@ -90,7 +92,8 @@ void pg_unlogged_report(struct data *d)
         if (began < u->scan_due || pg_each_database(d, survey_database, &s) != 0)
                 return;
         u->scan_due =
-                /* Limits the scan of a large catalog to 1% of a CPU. */
+                /* Wait 100 times as long as the scan took, so that scanning many files uses at most 1% of a
+                 * CPU. */
                 began + 100 * (data_now_ms() - began);
         if (s.digest == u->digest && began < u->names_due)
                 return;

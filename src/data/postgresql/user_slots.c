@@ -93,8 +93,9 @@ static bool can_be_copied(const PGresult *there, int row)
         return row != -1 && is(there, row, PHYSICAL) && !has_status(there, row, "lost");
 }
 
-/* Returns true if advancing the copy is not enough. For example, its xmin cannot be advanced, and through
- * hot_standby_feedback it would hold back VACUUM on the primary. */
+/* Returns true if the local copy of a slot must be dropped and created again, because advancing it is not
+ * enough. For example, the copy's xmin cannot be advanced, and through hot_standby_feedback it would hold
+ * back VACUUM on the primary. */
 static bool must_be_recreated(const PGresult *here, int i, const PGresult *there, int k)
 {
         return has_status(here, i, "lost") ||
@@ -236,7 +237,8 @@ void pg_user_slots_keep(struct data *d)
         for (int i = 0; i < PQntuples(here); i++)
                 if (!pg->seen.recovery)
                         set_mark(d, pg_value(here, i, NAME), ORIGINAL);
-                /* The slot's consumer reads from this replica, so it is not a copy. */
+                /* A consumer reads from this slot on the replica, so haven must not treat the slot as its own
+                 * copy. */
                 else if (is(here, i, ACTIVE))
                         set_mark(d, pg_value(here, i, NAME), NULL);
         if (!pg->seen.streams || !pg_has_owner(d)) {

@@ -1,14 +1,16 @@
-/* Sets which replicas a PostgreSQL primary waits for, and verifies that the setting is in effect.
+/* Sets which replicas a PostgreSQL primary waits for, and verifies that the setting is in effect. Two things
+ * must be verified after synchronous_standby_names (the "list") has changed.
  *
- * Each WAL sender reads synchronous_standby_names independently, some time after a reload, and releases
- * waiting commits according to the list that it has read. The value in haven's own session therefore does not
- * show what is in effect, but the senders' priorities do. Each replica has a different position in a new list
- * than in the previous one, so a sender that shows the new priority has read the new list.
+ * First, every WAL sender must have read the new list. Each sender reads it independently, some time after a
+ * reload, and releases waiting commits according to the list that it has read. The value in haven's own
+ * session therefore proves nothing. However, a sender reports its replica's position in the list as its
+ * priority. haven gives each replica a different position than in the previous list, by inserting dummy
+ * names, so a sender that shows the new priority has read the new list.
  *
- * Commits check the list only if the checkpointer has set a shared flag, which it does after it has read a
- * nonempty list. The checkpointer reads its configuration before it begins a requested checkpoint. After the
- * list was empty, a completed checkpoint that a newer session requested therefore proves that the flag is
- * set. */
+ * Second, commits must check the list at all. They do so only if the checkpointer has set a shared flag,
+ * which it does after it has read a nonempty list. The checkpointer reads its configuration before it begins
+ * a requested checkpoint. When the list was empty before, haven therefore requests a checkpoint from a new
+ * session. Its completion proves that the flag is set. */
 #include "data/postgresql/pg.h"
 
 #include "base/log.h"
@@ -100,7 +102,8 @@ static const char *empty_list(const struct data *d)
 void pg_wait_list(const struct data *d, uint64_t nodes, char *to, size_t size)
 {
         const char *before = pg_of(d)->seen.names;
-        /* Each node rules out at most one number of dummies. */
+        /* Find a number of leading dummy names that moves every node to a new position. Each node rules out
+         * at most one number, so the loop below ends. */
         int dummies = 0, most = __builtin_popcountll(nodes) + 2;
 
         text_copy(to, size, empty_list(d));
@@ -114,8 +117,9 @@ void pg_wait_list(const struct data *d, uint64_t nodes, char *to, size_t size)
         } while (!differs(d, nodes, to, before));
 }
 
-/* The checkpoint uses a connection that is opened after the reload was seen. The postmaster, which accepts
- * connections, has signaled the checkpointer by then. */
+/* The checkpoint is requested on a new connection, which is opened after haven has seen the reload take
+ * effect. The postmaster both forwards the reload signal and accepts connections, so it has signaled the
+ * checkpointer by the time it accepts this connection. */
 void pg_checkpoint(struct data *d, bool proves)
 {
         struct pg *pg = pg_of(d);
@@ -204,8 +208,8 @@ static void see_follower(struct data *d, const PGresult *rows, int row, uint8_t 
                 d->is.complete |= bit;
 }
 
-/* Records the current position as the one that `nodes` must reach to be complete. Returns false if the query
- * fails. */
+/* Records the current WAL position for each of `nodes`, for which commits have just begun to wait. A replica
+ * has every acknowledged commit once it has flushed that position. Returns false if the query fails. */
 static bool begin_to_wait(struct pg *pg, uint64_t nodes)
 {
         PGresult *now =
@@ -240,12 +244,14 @@ void pg_wait_look(struct data *d)
         for (int i = 0; i < PQntuples(rows); i++) {
                 int place = pg->seen.recovery ? 0 : place_in(pg->seen.names, pg_value(rows, i, 0));
 
-                /* A WAL sender on a standby has priority 0: it releases no commits, and rereads the list at
-                 * the promotion. A sender whose replica has confirmed nothing yet also shows no priority. */
+                /* A sender has read the current list if its priority equals its position in that list. On a
+                 * standby, the expected priority is 0: such a sender releases no commits, and rereads the
+                 * list at the promotion. A sender whose replica has confirmed nothing yet also shows no
+                 * priority. */
                 read = read && atoi(pg_value(rows, i, 2)) == place;
         }
-        /* A node that the next list omits no longer counts, regardless of the list that this session has
-         * read. */
+        /* As soon as haven has requested a list without a node, stop reporting that commits wait for that
+         * node. The senders may have read the new list before this session has. */
         if (pg->asked_any)
                 listed &= pg->asked;
         if (pg->defined && read && begin_to_wait(pg, listed & ~pg->waits))

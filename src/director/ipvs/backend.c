@@ -93,8 +93,9 @@ static void tell_restored(struct director *d)
         d->setup.on_event(d->setup.user, DIRECTOR_EV_NOTE, text);
 }
 
-/* Records a successful update. The table that was read from the kernel, if any, becomes `seen` and provides
- * the counters. The desired table becomes `actual`. */
+/* Records a successful update of the kernel's table. The desired table becomes the cached table `d->actual`.
+ * If this task has read the kernel's table, that copy is kept in `d->ipvs.seen`, because it has the traffic
+ * counters. */
 static void settle(struct director *d)
 {
         d->trouble[0] = '\0';
@@ -287,13 +288,13 @@ static void make_changes(struct director *d)
                 made(d);
 }
 
-/* Resets the backend's state for a new task. In two cases, the task trusts the cached table instead of
- * reading the kernel's:
+/* Resets the backend's state for a new task. A task normally starts by reading the kernel's table. In two
+ * cases, it trusts the cached copy instead:
  *
- * - A standby with a preloaded table is started. It serves clients first, and reads the table immediately
- *   afterwards.
- * - An active director gets a new plan. Outside changes are then detected by the periodic verification, or
- *   when the kernel rejects a change because of them. */
+ * - A standby director with a preloaded table is started. It begins serving clients first, and reads the
+ *   table immediately afterwards.
+ * - An active director gets a new plan. Changes by other programs are then detected by the periodic
+ *   verification, or when they cause the kernel to reject one of the director's changes. */
 static void begin(struct director *d)
 {
         bool stood = d->task == TASK_START && d->standing;
@@ -339,7 +340,8 @@ struct step {
         struct changes changes;
 };
 
-/* Adds service `i` of the plan to the batch. This usually results in a single change. */
+/* Adds service `i` of the plan to the batch, together with the changes that bring its entry up to date.
+ * Usually there is only one change. Returns 0 or a negative errno. */
 static int add_step(struct director *d, size_t i, struct step *to)
 {
         struct virtual_service *actual = table_service(&d->actual, &d->plan->service[i].service.key);
@@ -372,7 +374,8 @@ static void end_step(struct director *d, struct step *s, bool made)
         changes_free(&s->changes);
 }
 
-/* Applies the farm's changes. The changes of several services are sent to the kernel together. */
+/* Updates in the kernel the services whose desired state has changed, up to FOLLOW_AT_ONCE in one request.
+ * Starts a verification of the whole table if one is due. */
 static void tend(struct director *d)
 {
         struct step s = {0};
@@ -464,8 +467,8 @@ bool backend_ipvs_is_there(struct director *d)
         return d->ipvs.kernel.socket || ipvs_open(&d->ipvs.kernel) != -ENOENT;
 }
 
-/* Starts the backup sync daemon. If the kernel has no IPVS, the attempt to open it is repeated, and the error
- * reported, when the table is set up. */
+/* Prepares a standby node by starting the backup sync daemon. A kernel without IPVS is not reported here.
+ * IPVS is opened again when the table is set up, and the error is reported then. */
 static void stand_by(struct director *d)
 {
         struct table kept;

@@ -135,7 +135,8 @@ static int on_server(const struct nlmsghdr *message, void *user)
                 return MNL_CB_OK;
         uint16_t port = r.port;
         if (service_add(s, &r) == 0) {
-                s->server[s->count - 1].port = port; /* Undo any port adjustment by service_add(). */
+                /* Keep the port that the kernel reported, even if service_add() has changed it. */
+                s->server[s->count - 1].port = port;
                 return MNL_CB_OK;
         }
         errno = ENOMEM;
@@ -198,9 +199,12 @@ static void put_change(struct nlmsghdr *request, const struct change *c)
         }
 }
 
-/* Writes the last request of a batch, a no-op that only asks for an acknowledgment. The kernel sends no reply
- * to a request that fails with EINTR (netlink_rcv_skb()), for example a request to stop a sync daemon that
- * has not run yet. Without the no-op, the caller would wait forever. */
+/* Writes a no-op request that asks for an acknowledgment. It is the last request of each batch, and its
+ * acknowledgment tells exchange() that the batch is complete.
+ *
+ * Asking the last real request for an acknowledgment would not be enough. The kernel sends no reply to a
+ * request that fails with EINTR (netlink_rcv_skb()), so the caller could wait forever. Stopping a sync daemon
+ * that has not run yet fails in that way. */
 static void put_end(struct ipvs *k, void *buffer)
 {
         struct nlmsghdr *end = mnl_nlmsg_put_header(buffer);

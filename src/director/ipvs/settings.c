@@ -22,9 +22,10 @@ void ipvs_set(const char *name, const char *value, const char *consequence)
                         path, value, strerror(errno), consequence);
 }
 
-/* Enables `sloppy_tcp` and `sloppy_sctp` if a service selects its servers by a hash of the client. After a
- * failover, the hash yields the client's server even for a connection that was never synchronized. This works
- * only if the kernel schedules packets from the middle of a connection, which these sysctls allow. */
+/* Enables the sysctls `sloppy_tcp` and `sloppy_sctp` if any service uses a hashing scheduler (sh or mh).
+ * These sysctls let the kernel choose a server for a packet from the middle of a connection. After a
+ * failover, the hash selects the same server as before, so even a connection that was never synchronized
+ * survives. */
 static void take_up(const struct director *d)
 {
         bool hashed = false;
@@ -39,8 +40,9 @@ static void take_up(const struct director *d)
         ipvs_set("sloppy_sctp", "1", "a failover can break established SCTP connections");
 }
 
-/* Formats an identifier for the loaded IPVS module and the network namespace. The sysctls last only as long
- * as both do: a reloaded module or a new namespace begins with the kernel's defaults. */
+/* Writes to `text` a string that identifies the loaded IPVS module and the network namespace by their inode
+ * numbers. If the string changes, the sysctls must be set again, because a reloaded module or a new namespace
+ * begins with the kernel's defaults. */
 static void name_settings(char text[static 64])
 {
         struct stat module = {0}, space = {0};

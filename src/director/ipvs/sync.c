@@ -9,10 +9,11 @@
 #include <stdio.h>
 #include <string.h>
 
-/* Configures when the kernel synchronizes a connection (ip_vs_sync_conn_needed()). By default, this happens
- * at exactly the 3rd packet, so one retransmission can postpone it to the 53rd. To protect new connections
- * too, synchronize each one when it is established, again soon afterwards because multicast packets can be
- * lost, and then every ten seconds while it is in use. */
+/* Configures when the kernel sends a connection's state to the standby node (ip_vs_sync_conn_needed()). By
+ * default, the kernel does so at exactly the 3rd packet and then every 50 packets. One retransmission can
+ * make it miss the 3rd packet, which leaves the connection unprotected until the 53rd. With these settings,
+ * the state is sent when the connection is established, and then every ten seconds while it is in use. It is
+ * also repeated once, because multicast packets can be lost. */
 static void set_when_told(void)
 {
         const char *consequence = "a failover can break recently opened connections";

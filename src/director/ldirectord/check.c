@@ -98,9 +98,10 @@ static int set_text(char **field, const char *text)
         return text && text[0] && !*field ? -ENOMEM : 0;
 }
 
-/* Sets `field` to the Perl regular expression `perl`, inserted at the %s in `frame`. Plain text means the
- * same in Perl and in regex(7), so it is stored as is. Anything else is marked as a Perl expression and
- * validated. */
+/* Sets `field` to a regular expression, which is built by inserting the Perl expression `perl` at the %s in
+ * `frame`. If the result has no special characters, it means the same in Perl and in regex(7), and is stored
+ * as is. Otherwise it is validated, and stored with the prefix that marks a Perl expression. Returns 0,
+ * -EINVAL or -ENOMEM. */
 static int set_pattern(const struct making *m, char **field, const char *frame, const char *perl)
 {
         bool plain = strcmp(frame, "%s") == 0 && perl[strcspn(perl, "\\^$.[]|()?*+{}")] == '\0';
@@ -379,7 +380,8 @@ static void begin_connect(const struct making *m, unsigned interval_s, struct co
                 set_ping(m, c);
 }
 
-/* Returns why the negotiate check must be replaced by a connect or ping check, or NULL if it can be
+/* Returns the reason why haven cannot perform this service's negotiate check, which sends a request and
+ * verifies the response. A connect or ping check is then used instead. Returns NULL if the check can be
  * performed. */
 static const char *not_asked(const struct ldirectord_service *f, const char *request, size_t row)
 {
@@ -469,7 +471,9 @@ int ldirectord_checks(const struct ldirectord_service *f, const struct ldirector
                 if (known)
                         error = make_negotiate(&m, interval, &to[(*ret_count)++]);
                 break;
-        case LD_COMBINED: /* N connect checks, then one negotiate check */
+        /* A numeric `checktype` N: a connect check at every interval, and a negotiate check at every
+         * (N+1)th. */
+        case LD_COMBINED:
                 begin_connect(&m, interval, &to[(*ret_count)++]);
                 if (known)
                         error = make_negotiate(&m, interval * rounds, &to[(*ret_count)++]);

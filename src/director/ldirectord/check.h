@@ -11,7 +11,9 @@
  * their addresses, so the validation need not be repeated. Must be zeroed before the first server of each
  * service. */
 struct ldirectord_tried {
-        size_t url[LDIRECTORD_CHECKS]; /* length of the longest validated URL; 1 for a check without a URL */
+        /* For each check: 0 if not yet validated, otherwise the length of the longest validated URL, or 1 if
+         * the check has no URL. */
+        size_t url[LDIRECTORD_CHECKS];
 };
 
 /* Builds the health checks for server `s` of service `f`. `to` must be zeroed, and the caller frees its

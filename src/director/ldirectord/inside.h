@@ -66,8 +66,8 @@ int ldirectord_take_in_section(struct reading *r, const struct word *w, const ch
 /* Checks that the keyword ends in "6" in a virtual6 section, and does not in a virtual section. Returns 0, or
  * -EINVAL with `r->mistake` set. */
 int ldirectord_right_family(struct reading *r, const struct word *w);
-/* Finds the text between the leading '"' and the last '"' of `value`. Returns false if the value is not
- * quoted. */
+/* If `value` starts with '"', finds the text between that quote and the last '"'. Returns false if the value
+ * is not quoted. */
 bool ldirectord_in_quotes(const char *value, const char **ret_text, size_t *ret_n);
 /* Replaces `*field` with a copy of the first `n` bytes of `text`. Returns 0 or -ENOMEM. */
 int ldirectord_keep(char **field, const char *text, size_t n);

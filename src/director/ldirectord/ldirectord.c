@@ -215,8 +215,8 @@ static bool in_section(struct reading *r, char *line, const char **ret_text)
         for (; line[i] == ' ' || line[i] == '\t'; i++)
                 indent += line[i] == '\t' ? 4 : 1;
         *ret_text = line + i;
-        /* A blank line with more than four spaces belongs to the section, where it is rejected as an unknown
-         * command. */
+        /* A line that is empty except for more than four spaces counts as part of the section, as in
+         * ldirectord. The caller then rejects it. */
         return indent >= 4 && (line[i] != '\0' || indent > 4);
 }
 
@@ -280,8 +280,10 @@ static int inherit(struct ldirectord_file *f, struct ldirectord_service *s)
         return 0;
 }
 
-/* Fills in missing timeouts. Each of the two timeouts defaults to the other one, first within the service and
- * then globally. */
+/* Fills in the timeouts that a service does not set. `checktimeout` is taken from the first of these that is
+ * set: the service's `negotiatetimeout`, the global `checktimeout`, and the global `negotiatetimeout`.
+ * `negotiatetimeout` is filled in the same way, with the two names exchanged. The defaults are 5 s and 30
+ * s. */
 static void set_timeouts(const struct ldirectord_common *f, struct ldirectord_common *s)
 {
         unsigned check = s->checktimeout, negotiate = s->negotiatetimeout;
@@ -309,7 +311,8 @@ static int finish(struct reading *r)
                         f->service[i].common.given &= ~(1U << CHECKINTERVAL);
                 }
                 set_timeouts(&f->common, &f->service[i].common);
-                f->service[i].common.given |= 3; /* Mark both timeouts (keywords 0 and 1) as set. */
+                /* Mark both timeouts (keywords 0 and 1) as set, so that inherit() does not overwrite them. */
+                f->service[i].common.given |= 3;
                 error = inherit(f, &f->service[i]);
         }
         return error;

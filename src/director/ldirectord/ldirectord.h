@@ -28,13 +28,14 @@ enum ldirectord_checktype {
         LD_EXTERNAL_PERL,
         LD_ON,
         LD_OFF,
-        LD_COMBINED /* `connects` connect checks, then one negotiate check */
+        LD_COMBINED /* A numeric `checktype`: `connects` connect checks, and then one negotiate check. */
 };
 
 /* Settings that can appear both globally and in a service's section. */
 struct ldirectord_common {
         unsigned given; /* bit mask of the keywords set at this level, by index in ldirectord_words */
-        /* Timeouts and the interval in seconds, followed by two counts. */
+        /* The two timeouts and `checkinterval` are in seconds. `checkcount` is the number of pings per check,
+         * and `failurecount` is the number of failed checks before a server is down. */
         unsigned checktimeout, negotiatetimeout, checkinterval, checkcount, failurecount;
         bool quiescent, cleanstop;
         bool has_fallback;
@@ -93,8 +94,9 @@ struct ldirectord_file {
 };
 
 /* Callbacks through which the parser accesses the system. `host` and `port` resolve a name, and return 0 or
- * -ENOENT. `warn` receives warnings about lines that are valid but might not do what their author intended.
- * `append` and `warn` can be NULL, and so can the pointer to the whole structure. */
+ * -ENOENT. `append` tests whether a log file is writable. `warn` receives warnings about lines that are valid
+ * but might not do what their author intended. `append` and `warn` may be NULL. A caller may also pass NULL
+ * instead of the whole structure. */
 struct ldirectord_lookup {
         int (*host)(void *user, const char *name, sa_family_t family, struct ip *ret_ip);
         int (*port)(void *user, const char *name, uint8_t protocol /* 0 for any */, uint16_t *ret_port);

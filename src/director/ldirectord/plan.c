@@ -74,8 +74,8 @@ static int make_service(const struct making *m, struct virtual_service *s)
         return take_flags(m, f->schedflags, &s->flags);
 }
 
-/* Returns the service's server with the same address and port, or NULL. If several lines name the same
- * server, the last one wins. */
+/* Returns the service's existing server with the same address and port as `r`, or NULL. The caller overwrites
+ * that entry, so that the last of several lines for one server wins. */
 static struct plan_server *find_twin(const struct plan_service *s, const struct real_server *r)
 {
         for (size_t i = 0; i < s->server_count; i++)

@@ -157,9 +157,10 @@ char *ldirectord_request(const char *text, size_t n)
         return request;
 }
 
-/* Finds the last boundary between two quoted strings, as in "ONE", "TWO". The separator is a comma or a
- * space, optionally followed by more whitespace. Both strings can contain quotes. Returns the closing quote
- * of the first string, or NULL. */
+/* Finds where the first string ends and the second begins in text of the form "ONE", "TWO". The separator is
+ * a comma or a space, optionally followed by more whitespace. Both strings can themselves contain quotes, so
+ * the last such separator is used. Returns the closing quote of the first string, and sets `*ret_two` to the
+ * start of the second. Returns NULL if there is no separator. */
 static const char *find_seam(const char *text, const char *end, const char **ret_two)
 {
         const char *seam = NULL;
@@ -282,7 +283,8 @@ int ldirectord_real(const struct ldirectord_place *at, const char *text, struct 
                         return error;
         }
         take_threshold(&text, "l:", &s->lower);
-        take_threshold(&text, "u:", &s->upper); /* As in ldirectord, a u: before l: is ignored. */
+        /* As in ldirectord, a "u:" that is written before the "l:" is skipped. */
+        take_threshold(&text, "u:", &s->upper);
         text += blanks(text);
         return *text ? wrong(at,
                              "invalid real server line, around %s; write real=ADDRESS:PORT gate|masq|ipip [WEIGHT]",

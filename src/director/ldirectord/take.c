@@ -188,8 +188,8 @@ static int take_smtp(struct reading *r, char **field, const char *value)
         return ldirectord_keep(field, value, n);
 }
 
-/* Warns if the value has characters that are ignored. A unit after the digits is not interpreted, so any unit
- * other than seconds gets a warning. */
+/* Warns if a numeric value has characters besides its `digits`, because these characters are ignored. The
+ * number always means seconds or a count, so a unit that starts with 's' is harmless and gets no warning. */
 static void warn_of_rest(const struct reading *r, const struct word *w, const char *value, const char *digits)
 {
         size_t n = strspn(digits, "0123456789");

@@ -19,7 +19,8 @@
 #include <unistd.h>
 
 #define PROGRAM "haven-nft"
-/* Counters are read at this interval, until ASKED_FOR has passed since the last request for them. */
+/* Counters are read only while someone is interested in them: every COUNT_EACH, for the time ASKED_FOR after
+ * the most recent request. */
 #define COUNT_EACH span_s(1)
 #define ASKED_FOR  span_s(5)
 
@@ -130,8 +131,8 @@ static void call(struct director *d, enum nft_what what, const char *text, size_
                 fail_to_run(d, error);
 }
 
-/* Runs `haven-nft apply`. The input is the desired table, followed by the current table if `how` is
- * "changes". */
+/* Runs `haven-nft apply`. `how` is "whole" to replace the table, "changes" to update it, or "nothing" to
+ * delete it. The program's input is the desired table, followed by the current table for "changes". */
 static void apply(struct director *d, const char *how)
 {
         char path[DIRECTOR_PATH], *text = NULL;
@@ -462,8 +463,8 @@ static void tend(struct director *d)
         }
 }
 
-/* Implements director_read() from the cached table. Counters are refreshed only while they are being
- * requested. */
+/* Returns a copy of the cached table, for director_read(). If the counters are more than a second old, this
+ * call also starts refreshing them in the background for a few seconds. */
 static int read_table(struct director *d, struct table *ret_table, size_t *ret_foreign, span *ret_age)
 {
         instant now = instant_now();

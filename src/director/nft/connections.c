@@ -146,7 +146,7 @@ static int on_connection(const struct nlmsghdr *message, void *user)
                 key.ip = asked.to;
                 key.port = asked.to_port;
                 nft_server_name(&key, &answered.from, answered.from_port, name);
-        } else { /* picked up from a server's packet after a failover */
+        } else { /* After a failover, conntrack first saw a packet from the server, so the directions are reversed. */
                 key.ip = answered.to;
                 key.port = answered.to_port;
                 nft_server_name(&key, &asked.from, asked.from_port, name);

@@ -9,9 +9,10 @@
 
 #define SLOTS_MAX 1024
 #define HASH_SLOTS                                                                                           \
-        509 /* a prime, so any step size visits all slots; twice as many would double nftables' load time */
+        509 /* Number of slots for hashing. It is a prime, so that any step size visits all slots. Twice as many slots would double the time that nftables needs to load the table. */
 
-/* For both functions, `count` must be less than the maximum number of slots. */
+/* In both functions below, `count` is the number of servers. It must be less than SLOTS_MAX for
+ * slots_in_turn(), and less than HASH_SLOTS for slots_by_hash(). */
 
 /* Fills the slots for round-robin selection. Uses as many slots as the weights require, and spreads each
  * server's slots evenly. A server with weight 0 gets none. Returns the number of slots, or 0 if all weights

@@ -11,8 +11,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* The value is arbitrary, but must be the same on every director. Otherwise a client would hash to a
- * different server after a failover. */
+/* Seed of the hash that selects a client's server. The value is arbitrary, but must be the same on every
+ * director. Otherwise a client would hash to a different server after a failover. */
 #define HASH_SEED        "0x68617665"
 #define PERSISTENTS_MOST 65535 /* maximum number of persistent clients per server */
 
@@ -36,7 +36,7 @@ static bool picks_by_hash(const struct virtual_service *s)
 
 static bool scheduler_is_known(const struct virtual_service *s)
 {
-        /* Schedulers that count connections in IPVS use only the weights here. */
+        /* In IPVS, lc, wlc, sed and nq count connections. Here they are treated as weighted round robin. */
         static const char *const turning[] = {"rr", "wrr", "lc", "wlc", "sed", "nq"};
 
         return picks_by_hash(s) || is_one_of(s->scheduler, turning, COUNT(turning));
@@ -210,9 +210,9 @@ static void put_order(const struct virtual_service *s, size_t count, FILE *to)
                 fprintf(to, "numgen inc mod %zu", count);
 }
 
-/* Declares the map of slots, which has the same name as the service's chain. An anonymous map would be slow,
- * because the kernel scans the whole transaction for each one. Ranges as keys would shorten the commands, but
- * each range needs two elements. */
+/* Declares the map from slot numbers to servers. The map has the same name as the service's chain. An
+ * anonymous map would be slow, because the kernel scans the whole transaction for each one. The keys are
+ * single slot numbers: ranges would shorten the commands, but each range needs two map elements. */
 static void put_map(const struct nft_style *style, const struct virtual_service *s, FILE *to)
 {
         char name[NFT_NAME];
@@ -264,8 +264,8 @@ static void put_choice(const struct nft_style *style, const struct virtual_servi
 
 /* --- services --- */
 
-/* Collects many elements of one set into a single command, because each command searches all of the table's
- * sets for its own. */
+/* A builder that combines many elements of one set into a single "add element" command. Separate commands
+ * would be slow, because each command has to search all sets of the table to find its own. */
 struct elements {
         FILE *to;
         const struct nft_style *style;
@@ -488,11 +488,14 @@ static void put_family(const struct nft_style *style, sa_family_t family, FILE *
                 ip, v);
         fprintf(to, "add rule inet %s output %s daddr . meta l4proto . th dport vmap @services%d\n", t, ip,
                 v);
-        /* After a failover, the new director has no connection state, and picks up each connection from its
-         * next packet. With the schedulers sh and mh, a client's packet hashes to the same server as before.
-         * A server's packet is attributed to the service that uses the server. If several services use the
-         * server, the packet is dropped and the director waits for one from the client. The client would
-         * answer a wrongly translated packet with a reset. */
+        /* These two rules let TCP connections survive a failover. The new director has no connection state,
+         * and picks up each connection from its next packet.
+         *
+         * If that packet comes from the client, the normal rules apply. With the schedulers sh and mh, it
+         * hashes to the same server as before. If the packet comes from a server, its source is translated to
+         * the address of the service that uses this server (the map `back`). If several services use the
+         * server (the set `shared`), the packet is dropped, and the director waits for one from the client.
+         * Guessing the wrong service would make the client reset the connection. */
         fprintf(to,
                 "add rule inet %s forward ct state new tcp flags & (syn|ack) != syn "
                 "%s saddr . meta l4proto . th sport @shared%d drop\n",

@@ -1,9 +1,10 @@
 /* Generates nft(8) commands from a director's table, for kernels without IPVS. Only NAT is supported. This
  * module only writes text, and does not access the kernel.
  *
- * The director has its own nftables table. Each service is a chain that selects a server by means of slots
- * (slots.h). Each server is a chain that counts connections and rewrites the destination. Rule changes do not
- * affect established connections, because the kernel tracks connections separately from rules. */
+ * The director has its own nftables table. Each service is a chain that computes a slot number and looks up
+ * the server for that slot in a map (slots.h). Each server is a chain that counts connections and rewrites
+ * the destination. Rule changes do not affect established connections, because the kernel tracks connections
+ * separately from rules. */
 #pragma once
 
 #include "director/table.h"

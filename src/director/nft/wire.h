@@ -1,6 +1,6 @@
-/* The text format in which a director passes tables to haven-nft. haven-nft generates the nftables commands
- * itself, because that takes half a second for a thousand services that select by hash, which is too long for
- * haven-core. Both sides trust the data. */
+/* The text format in which a director passes tables to haven-nft. The director sends tables rather than
+ * nftables commands, because generating the commands would block haven-core for too long: half a second for a
+ * thousand services that select by hash. Both sides trust the data. */
 #pragma once
 
 #include "director/table.h"

@@ -34,7 +34,9 @@ struct stream {
 };
 
 struct probe {
-        struct command_past *past; /* Previous results for the mon style; otherwise NULL. */
+        /* Results of earlier probes, which a mon-style command receives in its environment. NULL for other
+         * commands. */
+        struct command_past *past;
         const struct config_check *check;
         struct stream answer;    /* Standard output, which has the result. */
         struct stream complaint; /* Standard error, which has warnings and the errors of a broken command. */
@@ -100,7 +102,8 @@ static bool begins_with(const struct stream *s, const char *line)
         return s->n > 0 && strncmp(s->text, line, strlen(line)) == 0;
 }
 
-/* Returns true if the database helper has reported that it is connected. That line precedes its result. */
+/* Returns true if the database helper has reported that it is connected to the server. The helper prints the
+ * line LOOK_CONNECTED for this, before it prints its result. */
 static bool is_connected(const struct probe *p)
 {
         return is_sql(p) && begins_with(&p->answer, LOOK_CONNECTED);
@@ -120,8 +123,9 @@ static bool say_line(const char *text, struct ending *e)
         return n > 0;
 }
 
-/* Stores the command's message in `e`. Falls back to standard error if standard output is empty, unless the
- * output is parsed as a weight. */
+/* Stores the first line of the command's standard output in `e`, as the message for the operator. If there is
+ * no such line, uses standard error instead. That fallback is skipped if the command's output is a load
+ * balancing weight, because an error message must not be parsed as a weight. */
 static void say_words(const struct probe *p, struct ending *e)
 {
         const char *answer = p->answer.n == 0 ? "" : p->answer.text;
@@ -132,8 +136,9 @@ static void say_words(const struct probe *p, struct ending *e)
                 say_line(p->complaint.text, e);
 }
 
-/* Maps the exit status of a Nagios plugin (https://www.monitoring-plugins.org/doc/guidelines.html). Status 3
- * means that the plugin itself has failed, not the service. */
+/* Converts the exit status of a Nagios plugin to a reason code
+ * (https://www.monitoring-plugins.org/doc/guidelines.html). Status 1 is a warning. Status 3 means that the
+ * plugin itself has failed, not the service. */
 static enum reason reason_nagios(const struct check_command *k, int status)
 {
         switch (status) {
@@ -144,7 +149,7 @@ static enum reason reason_nagios(const struct check_command *k, int status)
         }
 }
 
-/* Maps the exit status of haven-look (look/main.c). */
+/* Converts the exit status of haven-look (look/main.c) to a reason code. */
 static enum reason reason_look(int status)
 {
         switch (status) {
@@ -155,7 +160,8 @@ static enum reason reason_look(int status)
         }
 }
 
-/* Maps the exit status of a database helper (look/sql.h). */
+/* Converts the exit status of a database helper to a reason code. The helper exits with LOOK_STATUS plus the
+ * reason code (look/sql.h). */
 static enum reason reason_sql(int status)
 {
         return status >= LOOK_STATUS && status < LOOK_STATUS + REASONS ? (enum reason)(status - LOOK_STATUS)
@@ -223,7 +229,8 @@ static bool read_some(struct probe *p, struct stream *s)
                 return true;
         }
         if (n == 0)
-                /* All writers have closed it, but the command may still be running. */
+                /* End of file. Stop polling the stream, but do not end the probe, because the command may
+                 * have closed the stream and still be running. */
                 uv_poll_stop(&s->poll);
         return false;
 }
@@ -234,8 +241,9 @@ static void read_rest(struct probe *p, struct stream *s)
                 ;
 }
 
-/* Sends the database helper its settings, once it has made its memory unreadable to other processes. A send
- * error is ignored, because the helper's exit status reveals it. */
+/* Sends the database helper its settings, which include the password. This is called when the helper has
+ * printed LOOK_READY, which means that other processes cannot read its memory. A send error is ignored,
+ * because the helper then fails and its exit status reports that. */
 static void tell(struct probe *p)
 {
         static struct command_words r; /* Too large for the stack. */
@@ -280,7 +288,7 @@ static void say_why_not_run(const struct probe *p, struct ending *e)
 static void on_status(uv_poll_t *poll, int poll_status, int events)
 {
         struct probe *p = poll->data;
-        /* Applies if haven-commands has exited without a reply. */
+        /* The default status, which remains if haven-commands has exited without a reply. */
         struct command_status status = {.end = COMMAND_NOT_RUN, .value = ECHILD};
         struct ending e = {0};
 
@@ -450,7 +458,8 @@ static int begin(void *shared, const struct probe_house *house, const struct con
         e = request(p, house);
         if (e != 0) {
                 free(p);
-                /* haven-commands has exited. Exit too, so that haven-core restarts both. */
+                /* haven-commands has exited. Stop the event loop so that haven-checker exits too, and
+                 * haven-core restarts both processes. */
                 if (e == -EPIPE) {
                         uv_stop(house->loop);
                         e = -ECHILD;

@@ -55,8 +55,8 @@ static bool is_set(const struct check_command *k, const char *setting)
         return false;
 }
 
-/* Removes the default variables that the check's configuration also sets. With duplicates, the program would
- * decide which one applies. */
+/* Removes the default environment variables, which begin at offset `from`, that the check's configuration
+ * also sets. If a variable appeared twice, it would depend on the program which value it uses. */
 static void drop_overridden(struct command_words *r, const struct check_command *k, size_t from)
 {
         size_t to = from;
@@ -154,8 +154,9 @@ static void put_setting(struct command_words *r, const char *name, const char *v
         put(r, &r->head.settings, text);
 }
 
-/* Adds the command of a database helper. Its settings are sent later (command_words_told()), because other
- * processes of the same user can read its environment. */
+/* Adds the command line of a database helper to the request. The connection settings include the password, so
+ * they are not put into the environment, which other processes of the same user can read. They are sent over
+ * a socket later (command_words_told()). */
 static void put_sql(struct command_words *r, const char *directory, const struct config_check *c)
 {
         char program[560];

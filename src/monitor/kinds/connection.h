@@ -27,7 +27,8 @@ typedef bool connection_take_fn(struct probe *p, const char *bytes, size_t n, st
 /* Reads until the socket would block or the probe has ended. */
 void connection_hear(struct connection *c, connection_take_fn *take);
 
-/* Both functions free the probe and then call `on_done`. */
+/* connection_over() ends the probe with the result `e`, and connection_failed() ends it with a socket error.
+ * Both functions free the probe and then call `on_done`. */
 void connection_over(struct connection *c, const struct ending *e);
 void connection_failed(struct connection *c, int error); /* `error` is a positive errno. */
 

@@ -10,8 +10,8 @@
 #include <sys/socket.h>
 #include <time.h>
 
-/* Maximum number of pooled handles. About this many are in use at 10,000 probes per second that take a few
- * milliseconds each. */
+/* Maximum number of idle libcurl handles that are kept for reuse. This is about the number of simultaneous
+ * transfers at 10,000 probes per second, if each probe takes a few milliseconds. */
 #define STOCK_MAX 64
 
 struct curl_loop {
@@ -195,7 +195,9 @@ int curl_room_open(const struct probe_house *house, void **ret_shared)
 void curl_room_close(void *shared)
 {
         curl_loop_free(shared);
-        pattern_forget(); /* This shared object has its own pattern cache. */
+        /* Free the compiled regular expressions. This code is in a shared object, whose pattern cache is
+         * separate from that of the main program. */
+        pattern_forget();
 }
 
 CURL *curl_loop_borrow(struct curl_loop *c)
@@ -246,8 +248,9 @@ void curl_loop_forget(struct curl_loop *c, CURL *easy)
         curl_easy_cleanup(easy);
 }
 
-/* In libcurl 7.84 to 8.0, a reused handle points to a freed header of its previous transfer. A response that
- * begins with a folded header line writes there (curl issue 11101). */
+/* Returns false if the installed libcurl has a bug that makes it unsafe to reuse a handle. In libcurl 7.84 to
+ * 8.0, a reused handle points to a freed header of its previous transfer, and a response that begins with a
+ * folded header line makes libcurl write to that freed memory (curl issue 11101). */
 static bool handles_are_reusable(void)
 {
         unsigned version = curl_version_info(CURLVERSION_NOW)->version_num;
@@ -291,7 +294,8 @@ void curl_set_trust(CURL *easy, bool verify, const char *ca)
                 return;
         curl_easy_setopt(easy, CURLOPT_CAINFO, ca);
 #if CURL_AT_LEAST_VERSION(7, 87, 0)
-        /* Otherwise libcurl caches the file and notices a change only after a day. */
+        /* Disable libcurl's cache of the CA file. With the cache, a change to the file would take effect only
+         * after a day. */
         curl_easy_setopt(easy, CURLOPT_CA_CACHE_TIMEOUT, 0L);
 #endif
 }
@@ -392,8 +396,8 @@ void curl_judge_certificate(CURL *easy, int days, struct ending *ret_ending)
                 left, left == 1 ? "" : "s", date, days);
 }
 
-/* Returns true if the TCP connection is established. libcurl (as of 7.88) reports a connection only after the
- * TLS handshake. */
+/* Returns true if the TCP connection is established. The function asks the socket directly, because libcurl
+ * (as of 7.88) reports a connection only after the TLS handshake. */
 static bool is_connected(CURL *easy)
 {
         struct sockaddr_storage peer;

@@ -42,8 +42,10 @@ void curl_set_trust(CURL *easy, bool verify, const char *ca);
 /* Converts libcurl's result to a reason and a detail. For some reasons, libcurl's message `error_text` is
  * included. */
 void curl_ending(CURL *easy, CURLcode code, const char *error_text, struct ending *ret_ending);
-/* Turns a successful result into a failure if the server's certificate expires in fewer than `days` days.
- * Requires CURLOPT_CERTINFO. */
+/* Checks the expiry date of the server's certificate after a successful transfer. Changes `ret_ending` to a
+ * failure if the certificate is missing, has expired, or expires in fewer than `days` days. The transfer must
+ * have been made with CURLOPT_CERTINFO. */
 void curl_judge_certificate(CURL *easy, int days, struct ending *ret_ending);
-/* Returns the reason for a timed-out transfer, according to how far it got. */
+/* Returns the reason code for a transfer that has timed out. The code names the step that did not finish: the
+ * name lookup, the connection or the response. */
 enum reason curl_progress(CURL *easy);

@@ -89,8 +89,9 @@ static void judge_answer(const struct check_dns *check, const uint8_t *bytes, si
         for (size_t i = 0; check->expect != NULL && i < answer.count; i++) {
                 bool expected = is_expected(check, answer.text[i]);
                 e->reason = expected ? REASON_WORKS : REASON_MISMATCH;
-                /* The first expected record decides if `others` are allowed; otherwise the first unexpected
-                 * one does. */
+                /* Stop at the first record that decides the result. If the check allows other records besides
+                 * the expected ones (`others`), one expected record makes it succeed. Otherwise one
+                 * unexpected record makes it fail. */
                 if (expected == check->others) {
                         ending_say(e, "%s", answer.text[i]);
                         return;
@@ -110,14 +111,16 @@ static void judge(struct probe *p, int status, int timeouts, const uint8_t *byte
                 break;
         case ARES_ENOTFOUND: e->reason = REASON_NAME_NOT_FOUND; break;
         case ARES_ETIMEOUT:
-                /* c-ares 1.27 also reports a refused connection as a timeout, but counts no timeouts. */
+                /* c-ares 1.27 also returns ARES_ETIMEOUT if the server refuses the connection. That case is
+                 * recognized by `timeouts` being 0. */
                 if (p->malformed)
                         e->reason = REASON_BAD_ANSWER;
                 else
                         e->reason = timeouts == 0 ? REASON_REFUSED : REASON_SILENT;
                 break;
 #if HAVE_DNSREC
-        case ARES_ENOSERVER: /* See set_server(). */
+        /* c-ares has discarded the only name server, because its address is link-local or site-local. */
+        case ARES_ENOSERVER:
                 e->reason = REASON_LOCAL;
                 e->detail = EAFNOSUPPORT;
                 ending_say(
@@ -148,8 +151,9 @@ static void on_answer(void *user, int status, int timeouts, unsigned char *bytes
         p->done = true;
 }
 
-/* Inspects the next datagram without consuming it, so that a malformed response is not mistaken for no
- * response. */
+/* Sets `malformed` if the next datagram is not a valid DNS message. The datagram stays in the socket for
+ * c-ares. Some versions of c-ares discard such a response silently, so the probe would otherwise report that
+ * the server did not respond. */
 static void on_readable(void *user, ares_socket_t fd)
 {
         static uint8_t bytes[NS_MAXMSG];
@@ -165,7 +169,9 @@ static void on_readable(void *user, ares_socket_t fd)
 }
 
 #if HAVE_DNSREC
-/* Serializes the parsed response, so that dns_answer.c evaluates it with every version of c-ares. */
+/* Receives the result from c-ares 1.28 or later, which delivers the response already parsed. Converts the
+ * response back to its wire format, so that dns_answer.c can evaluate it in the same way for every version of
+ * c-ares. */
 static void on_record(void *user, ares_status_t status, size_t timeouts, const ares_dns_record_t *record)
 {
         unsigned char *bytes = NULL;
@@ -177,15 +183,16 @@ static void on_record(void *user, ares_status_t status, size_t timeouts, const a
         ares_free_string(bytes);
 }
 
-/* Errors are reported through the callback. */
+/* Sends the query. The result, including any error, is reported to on_record(). */
 static void send_query(struct probe *p, const char *name, int type)
 {
         ares_query_dnsrec(p->ares.channel, name, ARES_CLASS_IN, (ares_dns_rec_type_t)type, on_record, p,
                           NULL);
 }
 
-/* Returns a c-ares status. c-ares silently drops addresses in fe80::/10 and fec0::/10 from this list, and the
- * query then fails with ARES_ENOSERVER. */
+/* Makes the check's address the only name server of the channel, and returns a c-ares status. c-ares silently
+ * drops a link-local or site-local address (fe80::/10, fec0::/10), and the query then fails with
+ * ARES_ENOSERVER. */
 static int set_server(struct probe *p)
 {
         const struct config_check *c = p->check;
@@ -201,7 +208,7 @@ static void send_query(struct probe *p, const char *name, int type)
         ares_query(p->ares.channel, name, ns_c_in, type, on_answer, p);
 }
 
-/* Returns a c-ares status. */
+/* Makes the check's address the only name server of the channel, and returns a c-ares status. */
 static int set_server(struct probe *p)
 {
         const struct config_check *c = p->check;

@@ -26,8 +26,8 @@ static int bind_to(int fd, const struct ip *source)
         socklen_t size = ip_to_sockaddr(source, 0, &from);
         int on = 1;
 
-        /* Let connect() choose the port, when both endpoints are known. This allows more than 64 K
-         * connections. */
+        /* Let connect() choose the source port instead of bind(). The kernel can then reuse a port for
+         * different destinations, which allows more than 64 K connections from one source address. */
         setsockopt(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &on, sizeof(on));
         return bind(fd, (struct sockaddr *)&from, size) == -1 ? -errno : 0;
 }

@@ -169,7 +169,8 @@ static void set_options(struct probe *p)
         curl_easy_setopt(e, CURL_OPTION_REDIR_PROTOCOLS, CURL_PROTOCOLS_HTTP);
         curl_easy_setopt(e, CURLOPT_FOLLOWLOCATION, p->check->redirect == HTTP_REDIRECT_FOLLOW ? 1L : 0L);
         curl_easy_setopt(e, CURLOPT_MAXREDIRS, REDIRECTS_MAX);
-        /* Return cookies during redirects, as some portals require. Each probe starts without cookies. */
+        /* Enable cookies, because some portals set a cookie in a redirect and expect it in the next request.
+         * Clear them first, so that each probe starts without cookies. */
         curl_easy_setopt(e, CURLOPT_COOKIEFILE, "");
         curl_easy_setopt(e, CURLOPT_COOKIELIST, "ALL");
         curl_easy_setopt(e, CURLOPT_HTTP_VERSION, curl_version_of(p->check));

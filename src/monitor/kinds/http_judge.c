@@ -42,7 +42,9 @@ bool http_body_is_enough(const struct check_http *check, const char *body, size_
 {
         if (now >= HTTP_BODY_MAX || now < HTTP_BODY_LOOK || before >= HTTP_BODY_LOOK)
                 return now >= HTTP_BODY_MAX;
-        /* A Perl pattern can require that something is absent, which only the whole body can show. */
+        /* The body has just reached HTTP_BODY_LOOK bytes. Stop if there is no pattern, or if the pattern
+         * already matches. A match of a Perl pattern is not final, because such a pattern can require that
+         * some text is absent from the whole body. */
         return check->expect == NULL ||
                (!perl_is(check->expect) && pattern_matches(check->expect, body, now));
 }

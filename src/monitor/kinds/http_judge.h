@@ -4,9 +4,10 @@
 
 #include "monitor/probe.h"
 
-#define HTTP_BODY_MAX    ((size_t)1024 * 1024) /* The most body bytes that are read and matched. */
-#define HTTP_BODY_LOOK   ((size_t)64 * 1024)   /* Reading usually stops after this many body bytes. */
-#define HTTP_HEADERS_MAX ((size_t)64 * 1024)   /* Maximum size of all header lines together. */
+#define HTTP_BODY_MAX ((size_t)1024 * 1024) /* The most body bytes that are read and matched. */
+/* Reading stops after this many body bytes if the result of the check is already certain. */
+#define HTTP_BODY_LOOK   ((size_t)64 * 1024)
+#define HTTP_HEADERS_MAX ((size_t)64 * 1024) /* Maximum size of all header lines together. */
 
 /* Evaluates the status and the body. `body` must be NUL-terminated. It may be NULL if the body is empty or
  * the check has no `expect` pattern. */

@@ -35,7 +35,8 @@ typedef const char *parse_fn(struct http_response *r, const char *p, const char 
 
 /* --- Characters and words --- */
 
-/* The token characters (RFC 9110 5.6.2) in lower case, indexed by character; a space for all others. */
+/* Maps each ASCII character that is allowed in an HTTP token (RFC 9110 5.6.2) to its lower-case form, and
+ * every other character to a space. */
 static const char token_lower[] = "                                "
                                   " ! #$%&'  *+ -. 0123456789      "
                                   " abcdefghijklmnopqrstuvwxyz   ^_"
@@ -81,7 +82,8 @@ static void word_reset(struct http_response *r)
         r->has_digit = r->has_space = false;
 }
 
-/* The buffer is longer than every known word, so a truncated word matches none of them. */
+/* Appends a character to `word`, or drops the character if the buffer is full. Truncation is harmless: the
+ * buffer is longer than every word that the parser looks for, so a truncated word matches none of them. */
 static void word_append(struct http_response *r, char c)
 {
         if (r->word_size < sizeof(r->word))
@@ -93,7 +95,7 @@ static bool word_equals(const struct http_response *r, const char *word)
         return r->word_size == strlen(word) && memcmp(r->word, word, strlen(word)) == 0;
 }
 
-/* Returns false if the length would overflow. */
+/* Appends a digit to the number in `length`. Returns false if the number would overflow. */
 static bool length_append(struct http_response *r, unsigned base, unsigned digit)
 {
         r->has_digit = true;
@@ -185,8 +187,9 @@ static enum state continue_value(struct http_response *r)
                 return STATE_LENGTH;
         if (r->field == FIELD_CODING)
                 return STATE_UNUSUAL;
-        /* A folded line that follows no field is ignored (RFC 9112 2.2). It must not be reported as unusual,
-         * because it causes a use after free in libcurl 7.88. */
+        /* Skip the continuation line. That also applies if no field precedes it (RFC 9112 2.2). Such a
+         * response must not be classified as HTTP_UNUSUAL, because it would then be requested again with
+         * libcurl, where it causes a use after free in version 7.88. */
         r->field = FIELD_OTHER;
         return STATE_VALUE;
 }
@@ -270,7 +273,8 @@ static const char *parse_length(struct http_response *r, const char *p, const ch
         return p;
 }
 
-/* Only the last transfer coding in the list determines the framing (RFC 9112 6.3). */
+/* Parses the value of Transfer-Encoding, a comma-separated list, and sets `chunked` if the last entry is
+ * "chunked". Only the last entry determines how the body is framed (RFC 9112 6.3). */
 static const char *parse_coding(struct http_response *r, const char *p, const char *end)
 {
         for (; p < end && is_value_char(*p); p++) {

@@ -19,8 +19,10 @@
 #include <sys/random.h>
 #include <unistd.h>
 
-#define BATCH       64
-#define BATCHES_MAX 16   /* Batches read per event loop iteration, to be fair to other checks. */
+#define BATCH 64
+/* Maximum number of batches that are read in one event loop iteration, so that other checks are not
+ * starved. */
+#define BATCHES_MAX 16
 #define HEARD_SIZE  128  /* Buffer for a reply: an IP header of up to 60 bytes, and struct echo. */
 #define DATA_MAX    8192 /* The largest `size` setting of a check. */
 #define PACKETS_MAX 20
@@ -395,7 +397,8 @@ static bool hear_batch(struct door *door)
         }
         count = recvmmsg(door->fd, header, BATCH, MSG_DONTWAIT, NULL);
         if (count == -1)
-                /* Any other errno is a pending ICMP error, which the call has cleared. */
+                /* EAGAIN means that nothing is left. Any other errno is an ICMP error that was pending on the
+                 * socket. The call has cleared that error, and replies may still be waiting. */
                 return errno != EAGAIN;
         now = instant_now();
         for (int i = 0; i < count; i++) {

@@ -10,7 +10,8 @@
 
 #define WORD 8 /* Buffer size for a name in `copies`. */
 
-/* As long as the magic of a greeting (mirror/wire.c), and not NUL-terminated. */
+/* The first bytes of a request, without a terminating NUL. They have the same length as the magic bytes that
+ * begin a replication connection (mirror/wire.c), and distinguish the request from such a connection. */
 static const uint8_t magic[16] = "haven mirror ?\r\n";
 
 static const char *const copies[LAG_COPIES] = {

@@ -9,8 +9,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Size of a request in bytes. It equals the size of the greeting between mirrors (mirror/wire.h), which use
- * the same port. */
+/* Size of a request in bytes. haven-mirror receives these requests on the port that it also uses for
+ * replication. A request therefore has the same size as the first message of a replication connection (the
+ * greeting in mirror/wire.h). */
 #define LAG_QUESTION 100
 #define LAG_LINE     160 /* Buffer size for the response, including the terminator. */
 

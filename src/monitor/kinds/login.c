@@ -24,7 +24,8 @@ static const char *const schemes[CHECK_KINDS] = {[CHECK_FTP] = "ftp",
                                                  [CHECK_POP3] = "pop3",
                                                  [CHECK_LDAP] = "ldap"};
 
-/* SASL mechanisms that send the password itself. */
+/* The SASL mechanisms to fall back on if the server rejects a challenge-response login. Both send the
+ * password itself. */
 enum fallback { FALLBACK_NONE, FALLBACK_PLAIN, FALLBACK_LOGIN, FALLBACKS };
 
 struct probe {
@@ -32,10 +33,11 @@ struct probe {
         const struct config_check *check;
         CURL *easy;
         struct curl_slist *ends;
-        uv_timer_t *nudge;     /* NULL unless needs_nudge() is true. */
-        size_t bytes;          /* Size of the response so far. */
-        bool greeted;          /* The first line was "+OK" (POP3). */
-        enum fallback offered; /* Offered by the server alongside a challenge-response mechanism. */
+        uv_timer_t *nudge; /* Timer that polls libcurl periodically. NULL unless needs_nudge() is true. */
+        size_t bytes;      /* Size of the response so far. */
+        bool greeted;      /* The first line was "+OK" (POP3). */
+        /* The fallback mechanism that the server offers in addition to a challenge-response mechanism. */
+        enum fallback offered;
         enum fallback used;
         char refusal[200]; /* The server's latest error line, or empty. */
         char *file;        /* The first FILE_MAX bytes of the FTP file, or NULL if nothing was fetched. */
@@ -64,10 +66,10 @@ static void on_nudge(uv_timer_t *timer)
         curl_loop_nudge(p->loop); /* This may end the probe. */
 }
 
-/* Returns true if libcurl must be polled, because it can miss that it is able to continue (seen with 7.88).
- * With FTP over TLS, data that arrived in the same TLS record as an earlier reply stays in OpenSSL's buffer
- * while libcurl waits for the socket. With LDAP, libcurl never checks again for a response that was not
- * available at once. */
+/* Returns true if this check must call libcurl periodically, instead of only when a socket is ready. libcurl
+ * (seen with 7.88) can otherwise stall in two cases. With FTP over TLS, data that arrived in the same TLS
+ * record as an earlier reply stays in OpenSSL's buffer while libcurl waits for the socket. With LDAP, libcurl
+ * never checks again for a response that was not available at once. */
 static bool needs_nudge(const struct config_check *c)
 {
         return c->kind == CHECK_LDAP || has_data_in_tls(c);
@@ -116,10 +118,11 @@ static void judge_file(const struct probe *p, struct ending *e)
 
 /* --- Login mechanisms --- */
 
-/* libcurl tries only the strongest mechanism that a server offers. A server that stores password hashes
- * rejects CRAM-MD5, but accepts PLAIN or LOGIN. A check remembers the mechanism that has worked, because a
- * failed login in every interval can get this node locked out. */
-static void *fallback_checks[FALLBACKS]; /* tsearch(3) trees, keyed by the check's address. */
+/* For each fallback mechanism, the set of checks that must use it. libcurl tries only the strongest mechanism
+ * that a server offers, such as CRAM-MD5. A server that stores password hashes rejects CRAM-MD5, so the probe
+ * retries with PLAIN or LOGIN. The check is then added to this set, and its later probes use the working
+ * mechanism at once. Otherwise every probe would cause a failed login, which can get this node locked out. */
+static void *fallback_checks[FALLBACKS]; /* tsearch(3) trees of pointers to struct config_check. */
 
 static int compare(const void *a, const void *b)
 {
@@ -211,7 +214,8 @@ static void judge(struct probe *p, CURLcode code, struct ending *e)
         else if (code == CURLE_OK && kind == CHECK_LDAP && p->bytes == 0)
                 e->reason = REASON_MISSING;
         else if (kind == CHECK_POP3 && code == CURLE_WEIRD_SERVER_REPLY && p->greeted)
-                /* The server lacks CAPA, which RFC 1939 does not require, but is running. */
+                /* The POP3 server has sent a valid greeting but rejected the CAPA command. RFC 1939 does not
+                 * require CAPA, so the server counts as working. */
                 *e = (struct ending){.reason = REASON_WORKS};
         else if (p->check->login.path != NULL && (code == CURLE_OK || p->file_bytes == FILE_MAX))
                 judge_file(p, e);
@@ -242,8 +246,8 @@ static void on_over(void *user, CURL *easy, CURLcode code)
         on_done(look, &ending);
 }
 
-/* Keeps the beginning of an FTP file. Stops as soon as the buffer is exactly full, because the next byte
- * might never arrive. */
+/* Stores the first FILE_MAX bytes of an FTP file. Aborts the transfer as soon as the buffer is full, rather
+ * than when it overflows, because a stalled server might never send another byte. */
 static size_t on_file(char *bytes, size_t size, size_t n, void *user)
 {
         struct probe *p = user;

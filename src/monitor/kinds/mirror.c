@@ -18,9 +18,9 @@ struct probe {
         size_t n;
 };
 
-/* Evaluates the lag of a replica. If more files are missing than the check permits, the lag is the time since
- * the replica was up to date. Otherwise it is the time since the primary was last heard, because the primary
- * may have newer files. */
+/* Computes the lag of a replica and compares it with the check's limit (`behind`). If the replica lacks more
+ * files than the check permits, the lag is the time since the replica was last up to date. Otherwise the lag
+ * is the time since the replica last heard from the primary, which may have changed files since then. */
 static void judge_copy(const struct check_mirror *c, const struct lag *l, struct ending *e)
 {
         bool lacks = l->missing > (uint64_t)c->files;
@@ -75,7 +75,8 @@ static bool take(struct probe *p, const char *bytes, size_t n, struct ending *e)
 
         memcpy(p->line + p->n, bytes, more);
         p->n += more;
-        if (n == 0 && p->n == 0) { /* The listener closes the connection if no mirror has this directory. */
+        /* haven-mirror closes the connection without a response if it does not mirror this directory. */
+        if (n == 0 && p->n == 0) {
                 e->reason = REASON_MISSING;
                 ending_say(e, "haven on the target host does not mirror %s", p->check->path);
         } else if (n == 0) {

@@ -12,8 +12,9 @@
 #define PATTERNS_MAX 64
 #define FLAGS        (REG_EXTENDED | REG_NEWLINE)
 
-/* A pattern is first matched against the raw bytes, which is cheapest and also works for binary protocols.
- * Only if that fails is it matched against the text as UTF-8, with CRLF converted to LF. */
+/* The cache. Each entry holds one pattern in up to two compiled forms. A pattern is first matched against the
+ * raw bytes, which is cheapest and also works for binary protocols. Only if that fails is the pattern matched
+ * against the text as UTF-8, with CRLF converted to LF. */
 static struct compiled {
         char *text;        /* The pattern, or NULL if the entry is free. */
         struct perl *perl; /* Set for a Perl pattern, which uses neither regex_t below. */

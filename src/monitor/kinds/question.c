@@ -85,7 +85,8 @@ void question_ask(struct question *q, const void *bytes, size_t n)
         q->n = n;
         q->again_ms = AGAIN_FIRST;
         uv_poll_start(&q->poll, UV_READABLE, on_heard);
-        /* Send from the event loop, so that errors are also reported from there. */
+        /* Send from a timer instead of directly, so that a send error cannot call `on_done` before this
+         * function has returned. */
         uv_timer_start(&q->timer, ask, 0, 0);
 }
 

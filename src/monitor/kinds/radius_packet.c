@@ -96,8 +96,8 @@ int radius_request_write(struct radius_request *r, const struct check_radius *ch
         r->bytes[1] = r->id;
         memcpy(r->bytes + 4, r->authenticator, RADIUS_SIGNATURE);
         r->n = HEAD;
-        /* Always send Message-Authenticator, and as the first attribute. Servers that guard against
-         * CVE-2024-3596 reject other requests. */
+        /* Always send Message-Authenticator, as the first attribute. Servers that guard against CVE-2024-3596
+         * reject a request without it. */
         signature = put_attribute(r, MESSAGE_AUTHENTICATOR, none, sizeof(none));
         put_attribute(r, USER_NAME, check->user, strlen(check->user));
         error = put_password(r, check->secret, password);

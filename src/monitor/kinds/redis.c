@@ -57,7 +57,8 @@ static int begin(void *shared, const struct probe_house *house, const struct con
         return 0;
 }
 
-/* Checks with TLS are left to redis_tls.c. */
+/* Returns true if this implementation can run the check, which requires that the check does not use TLS.
+ * redis_tls.c runs the checks with TLS. */
 static bool suits(const struct config_check *check)
 {
         return check->login.tls == LOGIN_TLS_NONE;

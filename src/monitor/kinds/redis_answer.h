@@ -8,9 +8,12 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#define REDIS_LINE_MAX 512 /* The expected responses are rarely longer than 80 bytes. */
+/* Buffer size for one response line. The expected responses are rarely longer than 80 bytes. */
+#define REDIS_LINE_MAX 512
 
-#define REDIS_REQUEST_MAX 1024 /* The user name and the password have at most 127 bytes each. */
+/* Buffer size for the request. It is sufficient because the user name and the password have at most 127 bytes
+ * each. */
+#define REDIS_REQUEST_MAX 1024
 
 /* Writes the request and returns its length. */
 size_t redis_request_write(const struct check_login *login, char text[static REDIS_REQUEST_MAX]);

@@ -4,9 +4,9 @@
 #include <errno.h>
 #include <openssl/err.h>
 
-/* Returns true if the server has probably closed the connection for lack of a client certificate. In TLS 1.3,
- * the server verifies the client after the client has finished its handshake, and the server's alert can be
- * lost when the connection closes. */
+/* Returns true if the server has probably closed the connection because the check has no client certificate.
+ * The cause can only be guessed. In TLS 1.3, the server verifies the client after the client has finished its
+ * handshake, and the TLS alert that names the cause can be lost when the connection closes. */
 static bool wants_certificate(const struct probe *p, int error)
 {
         return p->check->login.certificate == NULL &&

@@ -12,7 +12,9 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define REQUEST_MAX 2048 /* The URI has at most 255 bytes, and occurs four times. */
+/* Buffer size for the request. It is sufficient because the URI, which occurs four times, has at most 255
+ * bytes. */
+#define REQUEST_MAX 2048
 
 struct probe {
         const struct config_check *check;
@@ -29,8 +31,8 @@ struct probe {
 
 /* --- The request --- */
 
-/* Chooses a random branch parameter. Its prefix is the magic cookie that marks it as unique (RFC 3261
- * 8.1.1.7). */
+/* Chooses a random `branch` parameter, which identifies the request in the server's response. The prefix
+ * "z9hG4bK" is required by RFC 3261 8.1.1.7. */
 static int choose_branch(struct probe *p)
 {
         uint64_t random;
@@ -75,7 +77,8 @@ static size_t write_request(const struct probe *p, const struct ip *from, uint16
 
 /* --- The response --- */
 
-/* Evaluates a response. Returns false for a provisional response, or for a response to another request. */
+/* Evaluates a response, stores the result in `e` and returns true. Returns false if the response must be
+ * ignored, because it is provisional (1xx) or belongs to another request. */
 static bool judge(const struct probe *p, const struct sip_answer *a, struct ending *e)
 {
         if (!a->ours || a->status < 200)
@@ -149,7 +152,8 @@ static bool read_stream(struct probe *p, struct ending *e)
                         return false;
                 if (r == 0 && judge(p, &a, e))
                         return true;
-                /* A skipped response must not have a body that is still incomplete. */
+                /* The response is invalid, or is one that must be skipped. Skipping is possible only if its
+                 * whole body has already arrived. Otherwise the probe fails. */
                 if (r < 0 || a.size > p->n) {
                         bad(e);
                         return true;

@@ -5,7 +5,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#define SIP_HEAD_MAX 4096 /* A response to OPTIONS typically has a few hundred bytes. */
+/* Maximum size of the status line and headers. A response to OPTIONS typically has a few hundred bytes. */
+#define SIP_HEAD_MAX 4096
 #define SIP_BRANCH   32
 
 struct sip_answer {

@@ -149,8 +149,9 @@ static void on_ready(uv_poll_t *poll, int status, int events)
         }
 }
 
-/* Creates the SSL object. A name is sent with SNI and verified. Without a name, the certificate is verified
- * against the IP address. */
+/* Creates the SSL object and sets the identity that the server's certificate must match. That is the name
+ * `wanted`, or else the check's host name; the name is also sent with SNI. If there is no name, the
+ * certificate must match the IP address. */
 static bool set_up(struct probe *p, SSL_CTX *context, const char *wanted)
 {
         const char *name = wanted != NULL ? wanted : p->check->host;
@@ -234,8 +235,9 @@ int tls_session_begin(SSL_CTX *context, const struct probe_house *house, const s
         return 0;
 }
 
-/* Session resumption is disabled, because the server sends no certificate in a resumed session. The system's
- * trust store is read when the first certificate is verified. */
+/* Creates the OpenSSL context that all probes share. Session resumption is disabled, because the server sends
+ * no certificate in a resumed session. The system's trust store is read when the first certificate is
+ * verified. */
 int tls_session_open(const struct probe_house *house, void **ret_shared)
 {
         SSL_CTX *context = SSL_CTX_new(TLS_client_method());

@@ -29,7 +29,8 @@ struct tls_wish {
         const char *certificate, *key;
 };
 
-/* These functions implement struct probe_kind (probe.h). `on_session` is called once the handshake has
+/* The following functions implement the operations of struct probe_kind (probe.h) for a check type that uses
+ * TLS. tls_session_begin() connects and starts the handshake, and calls `on_session` once the handshake has
  * finished. */
 int tls_session_begin(SSL_CTX *context, const struct probe_house *house, const struct config_check *check,
                       const struct tls_wish *wish, void (*on_session)(struct probe *p),

@@ -43,7 +43,8 @@ struct traps {
         struct told *told;
 };
 
-/* A probe has its result at once, but uses a timer to report it from the event loop. */
+/* One probe. Its result is known immediately, but `on_done` must be called from the event loop, so the probe
+ * reports the result from a timer that expires at once. */
 struct probe {
         uv_timer_t timer;
         const struct told *told;

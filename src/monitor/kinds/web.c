@@ -19,7 +19,8 @@
 #include <sys/epoll.h>
 #include <sys/socket.h>
 
-#define REQUEST_MAX   ((size_t)12 * 1024) /* Holds a URL, a host and 16 headers of 512 bytes. */
+/* Buffer size for the request. It holds a URL, a host name and 16 headers of 512 bytes. */
+#define REQUEST_MAX   ((size_t)12 * 1024)
 #define READ_SIZE     ((size_t)16 * 1024)
 #define READS_IN_TURN 8
 #define OVERHEAD_MAX  ((size_t)256 * 1024) /* Limit on headers and chunk framing together. */
@@ -105,7 +106,8 @@ static bool body_grow(struct probe *p, size_t bytes)
         return true;
 }
 
-/* Returns true if the probe needs no more of the body, because it has enough or is out of memory. */
+/* Takes the next part of the response body, and stores it if the check has an `expect` pattern. Returns true
+ * if reading should stop, either because enough of the body has arrived or because memory has run out. */
 static bool add_body(struct probe *p, struct http_bytes part)
 {
         size_t before = p->body_bytes, room = HTTP_BODY_MAX - before;
@@ -122,8 +124,10 @@ static bool add_body(struct probe *p, struct http_bytes part)
         return http_body_is_enough(p->check, p->body, before, p->body_bytes);
 }
 
-/* Returns HTTP_NEED_MORE or a final event. A body that was read far enough counts as complete, and a redirect
- * that must be followed counts as unusual. Empty input means that the server closed the connection. */
+/* Passes `input` to the response parser. Empty input means that the server has closed the connection. Returns
+ * HTTP_NEED_MORE, HTTP_MALFORMED, or one of the following. HTTP_COMPLETE means that the response has ended,
+ * or that the rest of its body is not needed. HTTP_UNUSUAL means that libcurl must repeat the request,
+ * because the response is ambiguous or is a redirect that must be followed. */
 static enum http_event parse_input(struct probe *p, struct http_bytes input)
 {
         if (input.size == 0)
@@ -184,7 +188,8 @@ static bool take_bytes(struct probe *p, const char *bytes, size_t n)
 static void read_answer(struct probe *p, uint32_t events)
 {
         static char bytes[READ_SIZE];
-        /* EOF or an error follows the data. */
+        /* If the server has closed the connection or an error is pending, no further event will come. Keep
+         * reading after a short read in that case, until recv() reports the EOF or the error. */
         bool is_end = (events & (EPOLLRDHUP | EPOLLHUP | EPOLLERR)) != 0;
 
         for (int i = 0; i < READS_IN_TURN; i++) {

@@ -34,8 +34,9 @@
 
 enum finding { GOOD = 0, BEYOND_LIMIT = 1, NOT_THERE = 2, CANNOT_LOOK = 3 };
 
-/* Reports the error in errno. Only a missing path is a failure. Another error, such as a lack of permission,
- * says nothing about the checked object. */
+/* Prints the error in errno for `path`, and returns the exit status for it. A missing path means that the
+ * check fails (NOT_THERE). Any other error, such as a lack of permission, says nothing about the checked
+ * object, so the check has no result (CANNOT_LOOK). */
 static enum finding cannot(const char *path)
 {
         int error = errno;
@@ -213,7 +214,8 @@ static long long speed_of(int fd, const char *device)
         return speed == (unsigned)SPEED_UNKNOWN ? 0 : speed;
 }
 
-/* `device` may also be an alternative name of the interface, which the kernel resolves. */
+/* Checks that the interface is up, has a carrier and is at least as fast as `speed_min` Mbit/s. `device` may
+ * also be an alternative name of the interface, which the kernel resolves. */
 static enum finding look_interface(const char *device, long long speed_min)
 {
         struct ifreq interface = {0};
@@ -239,7 +241,8 @@ static enum finding look_interface(const char *device, long long speed_min)
 
 int main(int argc, char **argv)
 {
-        /* An older haven-checker that still runs after an upgrade passes one number less. */
+        /* Accept two numbers as well as three. An older release of haven-checker, which may still be running
+         * after an upgrade, passes only two. */
         if (argc == 6 || argc == 5) {
                 const char *of = argv[2];
                 long long first = atoll(argv[3]), second = atoll(argv[4]);

@@ -38,8 +38,8 @@ static _Noreturn void fail_connection(unsigned code, const char *text)
         case CR_SERVER_GONE_ERROR:
                 if (error == 0)
                         sql_look_end(REASON_CLOSED, "%s", "");
-                /* The library rejects a packet with an invalid header at once, and then reports a leftover
-                 * errno. */
+                /* These errno values are not the real cause. When the library rejects a packet with an
+                 * invalid header, it reports whatever errno an earlier non-blocking call has left behind. */
                 if (error == EAGAIN || error == EINPROGRESS)
                         sql_look_end(REASON_BAD_ANSWER, "%s", "");
                 sql_look_end(reason_from_errno(error, connected), "%s",
@@ -70,7 +70,8 @@ static _Noreturn void fail(void)
         case ER_COLUMNACCESS_DENIED_ERROR: sql_look_end(REASON_DENIED, "%s", text);
         default: break;
         }
-        /* The library's own error codes are in two ranges. All other codes come from the server. */
+        /* The client library's own errors, which concern the connection, have codes in these two ranges. Any
+         * other code is an error that the server has reported. */
         if ((code >= CR_MIN_ERROR && code <= CR_MAX_ERROR) || code >= CER_MIN_ERROR)
                 fail_connection(code, text);
         sql_look_end(REASON_MISMATCH, "%s", text);
@@ -97,7 +98,8 @@ static int wait_for(int wanted)
                ((ready & POLLPRI) != 0 ? wanted & MYSQL_WAIT_EXCEPT : 0);
 }
 
-/* Connector/C 3.4 accepts a self-signed certificate unless it is given the trusted certificates explicitly. */
+/* Tells the library to trust the system's CA certificates. Without an explicit list of trusted certificates,
+ * MariaDB Connector/C 3.4 would accept a self-signed certificate. */
 static void trust_system_certificates(void)
 {
         static const char *const bundles[] = {"/etc/ssl/certs/ca-certificates.crt",
@@ -115,16 +117,19 @@ static void log_in(const struct sql_look *l)
 {
         MYSQL *done = NULL;
         my_bool yes = 1, verify = l->verify != NULL;
-        /* The library verifies the certificate against the host name that it connects to. */
+        /* If the certificate must be verified, connect by host name, because the library compares the
+         * certificate with the `host` argument. */
         const char *host = verify ? l->verify : l->address;
         unsigned off = 0, tcp = MYSQL_PROTOCOL_TCP;
 
         mysql_options(mysql, MYSQL_OPT_NONBLOCK, 0);
         mysql_options(mysql, MYSQL_OPT_PROTOCOL, &tcp);
-        mysql_options(mysql, MYSQL_OPT_LOCAL_INFILE, &off); /* The server must not read local files. */
+        /* Disable LOAD DATA LOCAL, with which a malicious server could read files on this machine. */
+        mysql_options(mysql, MYSQL_OPT_LOCAL_INFILE, &off);
         if (l->source != NULL)
                 mysql_options(mysql, MYSQL_OPT_BIND, l->source);
-        /* Set this even without TLS. Connector/C 3.4 verifies by default, and would therefore require TLS. */
+        /* Set this option even if TLS is off. MariaDB Connector/C 3.4 verifies certificates by default, and
+         * would then insist on TLS. */
         mysql_options(mysql, MYSQL_OPT_SSL_VERIFY_SERVER_CERT, &verify);
         if (l->tls) {
                 mysql_options(mysql, MYSQL_OPT_SSL_ENFORCE, &yes);

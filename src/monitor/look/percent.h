@@ -11,7 +11,8 @@ static inline unsigned long long percent(unsigned long long part, unsigned long 
 
         if (whole == 0)
                 return 100;
-        /* Add the remainder 100 times modulo `whole`, and count the carries. `sum` stays below `whole`. */
+        /* Compute rest * 100 / whole without overflow. Add `rest` to `sum` 100 times, modulo `whole`, and
+         * count in `fraction` how often the sum wraps around. */
         rest = part % whole;
         for (int i = 0; i < 100; i++) {
                 if (sum >= whole - rest) {

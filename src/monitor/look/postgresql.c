@@ -26,7 +26,8 @@ static int errno_in(const char *text)
         return 0;
 }
 
-/* SQLSTATE class 28 (invalid authorization) and 42501 (insufficient privilege) mean that access is denied. */
+/* Returns the reason code for a server error. SQLSTATE class 28 (invalid authorization) and 42501
+ * (insufficient privilege) mean that access is denied. Any other error counts as an unexpected response. */
 static enum reason reason_of(const char *sqlstate)
 {
         return strncmp(sqlstate, "28", 2) == 0 || strncmp(sqlstate, "42501", 5) == 0 ? REASON_DENIED
@@ -95,7 +96,8 @@ static PGconn *begin(void)
                 values[i] = options[i].value;
         }
 
-        /* Without HOME, libpq looks up the user, and that can hang on a name service. */
+        /* Set HOME to a path that cannot exist, so that libpq finds no user files. If HOME were unset, libpq
+         * would look up the user's home directory, which can hang on a name service. */
         setenv("HOME", "/dev/null/none", 1);
         return PQconnectStartParams(names, values, 0);
 }

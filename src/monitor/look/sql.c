@@ -50,7 +50,9 @@ static bool hear(void)
 {
         ssize_t n;
 
-#ifndef SANITIZED /* The sanitizers must inspect the process when it exits. */
+/* Make this process's memory unreadable to other processes before it receives the password. Sanitizer builds
+ * skip this, because the sanitizers must inspect the process when it exits. */
+#ifndef SANITIZED
         prctl(PR_SET_DUMPABLE, 0);
 #endif
         fputs(LOOK_READY, stdout);

@@ -18,7 +18,9 @@
 #include <poll.h>
 #include <stdbool.h>
 
-#define LOOK_STATUS    64 /* Avoids the exit statuses of shells, sanitizers and a failed exec. */
+/* Added to the reason code to form the exit status. The offset keeps the result apart from the exit statuses
+ * of shells, sanitizers and a failed exec. */
+#define LOOK_STATUS    64
 #define LOOK_READY     "ready\n"
 #define LOOK_CONNECTED "connected\n"
 

@@ -23,11 +23,13 @@
 #include <unistd.h>
 #include <uv.h>
 
-#define CORE_FD          3
-#define RUNS_MAX         512  /* Concurrent commands. Further requests fail as a local problem. */
-#define GRACE_MS         1000 /* Time from SIGTERM to SIGKILL. */
-#define WORDS_MAX        256
-#define FILES_SOFT       1024 /* The usual limit. Some programs close every descriptor below it. */
+#define CORE_FD   3
+#define RUNS_MAX  512  /* Concurrent commands. Further requests fail as a local problem. */
+#define GRACE_MS  1000 /* Time from SIGTERM to SIGKILL. */
+#define WORDS_MAX 256
+/* Soft limit on open files for commands. It is lowered to the usual value, because some programs try to close
+ * every descriptor up to the limit. */
+#define FILES_SOFT       1024
 #define REQUESTS_A_TURN  16
 #define ACCOUNT_SETTINGS 3 /* HOME, USER and LOGNAME */
 
@@ -160,8 +162,9 @@ static void end_orphan(pid_t pid)
                 kill(pid, SIGKILL);
 }
 
-/* Reaps or kills orphans, which become children of this process (PR_SET_CHILD_SUBREAPER). An orphan may run
- * for as long as the command whose session it is in. An orphan that has left that session is killed. */
+/* Reaps or kills the processes that commands have left behind. Such orphans become children of this process
+ * (PR_SET_CHILD_SUBREAPER). An orphan that is still in the session of a running command may continue. Every
+ * other orphan is killed. */
 static void end_orphans(uv_signal_t *handle, int signal)
 {
         char path[64];
@@ -171,7 +174,9 @@ static void end_orphans(uv_signal_t *handle, int signal)
         snprintf(path, sizeof(path), "/proc/%d/task/%d/children", (int)getpid(), (int)getpid());
         children = fopen(path, "re");
         if (children == NULL)
-                return; /* The kernel lacks this file. Process groups are still killed. */
+                /* The kernel does not provide this file, so orphans cannot be listed. Those that remain in a
+                 * command's process group are still killed by on_exited(). */
+                return;
         while (fscanf(children, "%d", &pid) == 1)
                 end_orphan(pid);
         fclose(children);
@@ -209,7 +214,9 @@ static void on_exited(uv_poll_t *handle, int status, int events)
         struct run *r = handle->data;
         int wait_status = 0;
 
-        kill(-r->pid, SIGKILL); /* Kill the group before reaping, while its ID cannot be reused. */
+        /* Kill what is left of the command's process group. Do this before reaping the command, because the
+         * group's ID could be reused afterwards. */
+        kill(-r->pid, SIGKILL);
         if (waitpid(r->pid, &wait_status, WNOHANG) != r->pid)
                 return;
         if (r->socket != -1)
@@ -389,7 +396,8 @@ static bool receive_request(void)
         }
         if (c == NULL || c->cmsg_len != CMSG_LEN(sizeof(fd)) || c->cmsg_type != SCM_RIGHTS) {
                 close_received(c);
-                /* This process is out of descriptors. The checker sees its status socket close. */
+                /* Some descriptors did not arrive, because this process has reached its limit of open files.
+                 * Drop the request. haven-checker notices, because the status socket is closed. */
                 return true;
         }
         memcpy(fd, CMSG_DATA(c), sizeof(fd));

@@ -1,19 +1,20 @@
-/* haven-commands, the "command host" process that starts the programs of checks. haven-checker forks it
- * before dropping privileges.
+/* The interface to haven-commands, the "command host" process that starts the programs of checks.
+ * haven-checker forks this process before dropping privileges.
  *
- * haven-checker runs with no_new_privs, which its children would inherit, so that `ping` could not use its
- * file capability. haven-commands runs as the same unprivileged user and has no capabilities. However, the
- * programs that it starts can gain CAP_NET_RAW, and only that, from their file. It parses no external input.
- * It exits when haven-checker does, and kills all commands.
+ * haven-checker cannot start the programs itself, because it runs with no_new_privs. Its children would
+ * inherit that flag, and a program such as `ping` could not use its file capability. haven-commands runs as
+ * the same unprivileged user and has no capabilities, but the programs that it starts can gain one file
+ * capability, CAP_NET_RAW. haven-commands parses no external input. When haven-checker exits, haven-commands
+ * kills all commands and exits too.
  *
  * To run a command, haven-checker sends a request with four descriptors: the command's standard input, output
- * and error, and a socket for the status. Closing the other end of the status socket cancels the command: its
- * process group gets SIGTERM, and SIGKILL one second later. Processes that a command leaves behind are always
- * killed.
+ * and error, and a socket for the status. haven-checker cancels a command by closing its own end of the
+ * status socket. The command's process group then gets SIGTERM, and SIGKILL one second later. Processes that
+ * a command leaves behind are always killed.
  *
- * Commands with a `user` setting have their own checker (CHECKER_AS_USERS), whose command host remains root.
- * That checker opens no network connection, and reads only the output of its commands. The host runs any
- * command that this checker requests. */
+ * Commands with a `user` setting run under a separate haven-checker (CHECKER_AS_USERS), whose command host
+ * remains root so that it can switch users. That host runs any command that its checker requests. To limit
+ * the risk, that checker opens no network connection, and reads only the output of its commands. */
 #pragma once
 
 #include <stdbool.h>
@@ -25,7 +26,9 @@
 /* The header of a request. It is followed by `users` + `arguments` + `settings` NUL-terminated strings, in
  * the same SOCK_SEQPACKET packet. */
 struct command_request {
-        uint64_t key;       /* Only one command per key runs at a time. */
+        /* Identifies the check. A command is not started while an earlier one with the same key is still
+         * running. */
+        uint64_t key;
         uint16_t users;     /* 1 if USER or USER:GROUP follows; 0 to run as the checker's user. */
         uint16_t arguments; /* The first argument is the absolute path of the program. */
         uint16_t settings;  /* The complete environment, as NAME=VALUE strings. */
@@ -40,7 +43,9 @@ enum command_end {
         COMMAND_NOT_RUN,     /* `value` is an errno. */
         COMMAND_STILL_THERE, /* Not run, because the previous command with this key has not exited. */
         COMMAND_NO_USER,     /* Not run as the user; the cause was written to standard error. */
-        COMMAND_USER_ENTERED /* The user lookup has finished. Another status follows. */
+        /* An interim status: the child has switched to the configured user. The final status follows
+         * later. */
+        COMMAND_USER_ENTERED
 };
 
 struct command_status {

@@ -23,19 +23,25 @@ struct runner {
         struct due_heap due; /* Contains every check. */
         uv_timer_t timer;    /* Fires for the first entry in `due`. */
         uint64_t timer_ms;   /* Expiry time of `timer`, on the uv_now() clock. */
-        uint64_t lost_ms;    /* Total time during which this process should have run but did not. */
-        bool more_due;       /* More checks are due than one iteration starts. */
+        /* Total time for which this process was stalled, for example because it was paused or got no CPU. */
+        uint64_t lost_ms;
+        /* More checks are due than one event loop iteration may start, so the next iteration must
+         * continue. */
+        bool more_due;
         uv_prepare_t turn;
         instant now; /* Cached time of this iteration, or INSTANT_NEVER if not read yet. */
         struct probe_house house;
         char object_dir[512];
-        struct room room[2 * CHECK_KINDS]; /* Unordered. A type can have two implementations. */
+        /* The implementations in use, in no particular order. A check type can have two. */
+        struct room room[2 * CHECK_KINDS];
         size_t room_count;
         const struct lookup_kind *names; /* The resolver, or NULL until the first lookup. */
-        uint32_t started;                /* Checks started so far; determines the offset of the next one. */
-        int handles;                     /* Open libuv handles. The runner is freed with the last one. */
+        /* Number of checks started so far. It determines the offset of the next check within its interval. */
+        uint32_t started;
+        int handles;           /* Open libuv handles. The runner is freed with the last one. */
         uint32_t waiting_from; /* Lowest ID that may have an unsent report, or UINT32_MAX for none. */
-        struct packet steady;  /* Sent when it is full, or with the next keepalive. */
+        /* The batch of "result unchanged" reports. It is sent when it is full, or with the next keepalive. */
+        struct packet steady;
 };
 
 /* The addresses of a host that has several. They are tried in turn until one accepts the connection. */
@@ -47,15 +53,19 @@ struct addresses {
 
 /* One check, which is either waiting for its next probe or running one. */
 struct look {
-        struct due due; /* The next probe or the current timeout. Must be the first member. */
+        /* The timer entry: the start of the next probe, or the timeout of the running one. Must be the first
+         * member. */
+        struct due due;
         struct runner *runner;
         uint32_t id;
         uint32_t generation;
         struct config_check check;
         struct verdict verdict;
-        uint32_t place;        /* Offset within the interval, as a fraction of 2^32. */
-        uint64_t turn_ms;      /* Start time of the next or current probe, on the uv_now() clock. */
-        bool on_grid;          /* `turn_ms` is one of the regular times, which are an interval apart. */
+        uint32_t place;   /* Offset within the interval, as a fraction of 2^32. */
+        uint64_t turn_ms; /* Start time of the next or current probe, on the uv_now() clock. */
+        /* `turn_ms` belongs to the check's regular schedule (one probe per interval), and is not an extra
+         * probe. */
+        bool on_grid;
         uint64_t end_ms;       /* Timeout of the probe or of its current address, on the uv_now() clock. */
         uint64_t lost_ms;      /* The runner's `lost_ms` when the probe began. */
         bool repeated;         /* The previous probe was inconclusive and is being repeated. */

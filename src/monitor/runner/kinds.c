@@ -10,8 +10,8 @@
 #include <stdio.h>
 
 static const struct {
-        /* The built-in implementation. If it is NULL or does not suit the check, the symbol probe_KIND in
-         * `object` is used. */
+        /* The built-in implementation. If it is NULL or does not support the check, the shared object
+         * `object` is loaded, and its symbol probe_TYPE (for example probe_http) is used instead. */
         const struct probe_kind *here;
         const char *object;
 } homes[CHECK_KINDS] = {

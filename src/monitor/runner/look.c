@@ -9,16 +9,21 @@
 #include <string.h>
 
 #define FIRST_LOOK_MS 1000 /* First probes are spread over this time, or over the interval if shorter. */
-/* A probe may start late by this fraction of its interval. A result may be late by a tenth, and the other
- * half is for reading the response. */
+/* A probe may start late by 1/SLACK_PARTS of its interval, but by at most SLACK_MAX_MS. A result may be late
+ * by a tenth of the interval in total. A late start may use half of that allowance, and a late read of the
+ * response the other half. */
 #define SLACK_PARTS  20
 #define SLACK_MAX_MS 100
-#define TIME_PARTS   4 /* The runner wakes this often per probe, to detect that it was paused. */
-/* Delay before an inconclusive probe is repeated. An aborted command has exited by then. */
+/* While a probe runs, the runner wakes up this many times per timeout. A late wakeup reveals that the process
+ * was paused. */
+#define TIME_PARTS 4
+/* Delay before a probe is repeated because this process was paused during it. The delay is long enough for an
+ * aborted check command to have been killed. */
 #define AGAIN_MS 1500
 
-/* Computes the van der Corput sequence, which reverses the bits of a counter. Every prefix of the sequence is
- * spread evenly. */
+/* Returns `n` with its bits reversed, which is the van der Corput sequence: as fractions of 2^32, the results
+ * are 0, 1/2, 1/4, 3/4, 1/8 and so on. However many checks there are, their offsets are therefore spread
+ * evenly. */
 uint32_t look_place(uint32_t n)
 {
         uint32_t place = 0;
@@ -54,7 +59,8 @@ int look_add(struct look *l)
         return due_add(&r->due, &l->due, l->turn_ms, latest(l));
 }
 
-/* Returns true if the state is unknown, or the latest result contradicts it. */
+/* Returns true if the state of the check may be about to change: the state is unknown, or the latest probe
+ * contradicts it. */
 static bool may_change(const struct look *l)
 {
         bool worked = (l->verdict.history & 1) != 0;
@@ -67,10 +73,13 @@ static bool may_change(const struct look *l)
         return false;
 }
 
-/* Chooses the start time of the next probe. Each check has its own grid of regular times, so that thousands
- * of checks that were started together do not run at once. The first probe and `quick` probes are off the
- * grid, and the next regular probe rejoins it within one interval. Times that have already passed are
- * skipped. */
+/* Chooses the start time of the next probe. Each check has a regular schedule (its "grid"): one probe per
+ * interval, at the check's own offset. The offsets keep thousands of checks that were started together from
+ * running at once.
+ *
+ * While the state may be about to change, probes follow each other at the shorter `quick` interval instead.
+ * After such a probe, and after the first probe of a check, the next regular time is at most one interval
+ * away. Times that have already passed are skipped. */
 static void choose_turn(struct look *l)
 {
         uint64_t interval = at_least_one_ms(l->check.interval), quick = at_least_one_ms(l->check.quick);
@@ -111,8 +120,9 @@ static void count_failure(struct look *l, enum finding finding)
         }
 }
 
-/* Returns true if a failure is inconclusive, because this process was paused for at least a quarter of the
- * timeout. The service may have responded and then given up on the connection. The probe is repeated only
+/* Returns true if the probe's result must be discarded and the probe repeated. That is the case if the probe
+ * failed while this process was paused for at least a quarter of the timeout. The pause may have caused the
+ * failure: the service may have responded in time and then closed the connection. A probe is repeated only
  * once, so that a machine that pauses constantly still produces results. */
 static bool proves_nothing(struct look *l, enum finding finding)
 {
@@ -135,7 +145,8 @@ static void look_again(struct look *l)
 static void look_ended(struct look *l, const struct ending *e)
 {
         enum finding finding = reason_finding(e->reason);
-        /* The value may be untrusted, and must not be negative. */
+        /* Replace a negative value with 0. The value can come from an untrusted server, and haven-core
+         * rejects a report with a negative `detail`. */
         int detail = e->detail > 0 ? e->detail : 0;
         bool changed;
 
@@ -217,8 +228,9 @@ static int ask(struct look *l)
                                     &l->probe);
 }
 
-/* Sets the timeout of the probe, or of its current address, to `end`. The check wakes up earlier in between
- * (see TIME_PARTS). */
+/* Sets the timeout of the probe, or of its current address, to `end`. The timer is set to fire after at most
+ * 1/TIME_PARTS of the check's timeout, so that a pause of this process is noticed. look_turn() then sets the
+ * timer again until `end` is reached. */
 static void look_until(struct look *l, uint64_t end)
 {
         uint64_t part = uv_now(l->runner->loop) + at_least_one_ms(l->check.timeout) / TIME_PARTS + 1;
@@ -228,7 +240,8 @@ static void look_until(struct look *l, uint64_t end)
         due_move(&l->runner->due, &l->due, at, at);
 }
 
-/* Probes the next address, which gets an equal share of the remaining time to connect. */
+/* Starts a probe of the host's next address. The remaining time is divided equally among the addresses that
+ * have not been tried yet, and this address must connect within its share. */
 static int ask_next(struct look *l)
 {
         struct addresses *a = l->addresses;
@@ -241,8 +254,8 @@ static int ask_next(struct look *l)
         return ask(l);
 }
 
-/* If the failure was specific to the current address, starts a probe of the next one. Returns true if such a
- * probe is running. */
+/* Starts a probe of the host's next address if the failure `e` means that the current address could not be
+ * connected to. Returns true if such a probe is now running, and false if `e` is the final result. */
 static bool tries_another(struct look *l, const struct ending *e)
 {
         struct ending failure = *e;
@@ -294,8 +307,9 @@ static void look_cut(struct look *l)
         look_ended(l, &ending);
 }
 
-/* Handles the timeout of the probe or of its current address. A probe that is already connected keeps its
- * address. */
+/* Handles the expiry of the probe's timer. If the whole timeout has passed, the probe fails. Otherwise only
+ * the current address's share of the time has passed. A probe that is still connecting then moves on to the
+ * next address, and one that is already connected gets the rest of the timeout. */
 static void look_late(struct look *l)
 {
         struct addresses *a = l->addresses;
@@ -324,7 +338,7 @@ static void on_addresses(void *user, const struct ip *ip, size_t count, const st
                 return;
         }
         l->check.ip = ip[0];
-        /* If this fails, only the first address is used. */
+        /* If the allocation fails, the probe continues with the first address only. */
         l->addresses = count == 1 ? NULL : calloc(1, sizeof(*l->addresses));
         if (l->addresses == NULL) {
                 e = ask(l);

@@ -103,7 +103,9 @@ static int begin(uv_loop_t *loop, const char *host, sa_family_t family, span tim
                 return r;
         }
         ares_getaddrinfo(l->ares.channel, host, NULL, &hints, on_answer, l);
-        if (l->done) /* Found in /etc/hosts, but results must be reported from the event loop. */
+        /* The lookup has finished at once, for example from /etc/hosts. `on_done` must not be called from
+         * this function, so report the result from the event loop. */
+        if (l->done)
                 ares_loop_wake(&l->ares);
         else
                 ares_loop_wait(&l->ares);

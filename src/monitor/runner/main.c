@@ -60,7 +60,9 @@ int main(int argc, char **argv)
         r = own_directory(directory, sizeof(directory));
         if (r == 0)
                 r = sandbox_enter();
-        /* Other processes of the checker user must not reach the socket to a command host that is root. */
+        /* In this mode, the process holds a socket to a haven-commands that runs any command as any user.
+         * Make the process non-dumpable, so that other processes of the same user cannot take that socket
+         * through ptrace or /proc. */
         if (r == 0 && house.as_users && prctl(PR_SET_DUMPABLE, 0) == -1)
                 r = -errno;
         if (r != 0) {

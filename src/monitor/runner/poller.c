@@ -78,14 +78,15 @@ void poller_again(struct poller *p, struct polled *polled)
 {
         struct epoll_event wanted = {.events = EVENTS_WANTED, .data.ptr = polled};
 
-        /* EPOLL_CTL_MOD needs no memory and so cannot fail. It reports a socket that is still ready as a new
-         * edge. */
+        /* Registering the same events again makes epoll report a socket that is still ready once more. The
+         * result is ignored, because EPOLL_CTL_MOD needs no memory and cannot fail here. */
         (void)epoll_ctl(p->epoll, EPOLL_CTL_MOD, polled->fd, &wanted);
 }
 
 void poller_close(struct poller *p, struct polled *polled)
 {
-        close(polled->fd); /* This is the only reference, so the kernel also removes it from epoll. */
+        /* No other descriptor refers to the socket, so closing it also removes it from the epoll instance. */
+        close(polled->fd);
         for (int i = p->at + 1; i < p->count; i++)
                 if (p->event[i].data.ptr == polled)
                         p->event[i].data.ptr = NULL;

@@ -11,8 +11,10 @@
 struct poller;
 struct polled;
 
-/* `events` are the epoll(7) events since the last call. A reader must continue until no data is left. A short
- * read is the last one, unless `events` includes EPOLLRDHUP, EPOLLHUP or EPOLLERR. */
+/* Called when the socket is ready. `events` are the epoll(7) events since the last call. Polling is
+ * edge-triggered, so the callback must read until no data is left. A read that does not fill the buffer shows
+ * that no data is left. If `events` includes EPOLLRDHUP, EPOLLHUP or EPOLLERR, however, the callback must
+ * read on until it gets the EOF or the error. */
 typedef void poller_fn(struct polled *polled, uint32_t events);
 
 /* One socket. The owner embeds this struct. */
@@ -23,7 +25,8 @@ struct polled {
 
 /* Returns 0 or a negative errno. */
 int poller_new(uv_loop_t *loop, struct poller **ret_poller);
-/* Frees the poller. All its sockets must have been closed. The event loop must run once more. */
+/* Frees the poller. All its sockets must have been closed. Afterwards the event loop must run once more, so
+ * that libuv can close the handle. */
 void poller_free(struct poller *p);
 
 /* Takes ownership of `fd`, and calls `on_ready` from the event loop when it is ready. Returns 0 or a negative

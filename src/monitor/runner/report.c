@@ -7,7 +7,9 @@
 #include <string.h>
 #include <sys/socket.h>
 
-#define REPORT_EVERY  10   /* Report at least every this many probes, to show that the state is current. */
+/* A check is reported at least once in this many probes, so that haven-core knows that its state is
+ * current. */
+#define REPORT_EVERY  10
 #define SAID_EVERY_MS 1000 /* Minimum time between reports if only the text of a failure changes. */
 
 bool runner_send(struct runner *r, const struct packet *p)
@@ -67,8 +69,10 @@ static void tell_steady(struct look *l)
                 runner_send_steady(l->runner);
 }
 
-/* Returns true if a report is needed although the state and the reason are unchanged. This applies to
- * failures that haven-core counts, to a changed weight, and at a limited rate to a changed failure text. */
+/* Returns true if the probe must be reported although the state and the reason code are unchanged. There are
+ * three such cases. The probe is one of the first `count` consecutive failures, which haven-core counts. Or a
+ * command's output, which is a load balancing weight, has changed. Or the text of a failure has changed, and
+ * the last report is at least SAID_EVERY_MS old. */
 static bool is_news(const struct look *l)
 {
         enum finding finding = reason_finding(l->outcome.reason);

@@ -13,8 +13,12 @@
 
 #define BEAT_MS           5000 /* Keepalive interval. After four missed ones, haven-core kills the checker. */
 #define PACKETS_IN_A_TURN 64
-#define LOOKS_IN_A_TURN   64 /* Probes started per iteration, before responses are handled. */
-#define MOMENT_MS         50 /* Shorter delays are normal on a busy machine and are not counted. */
+/* Maximum number of probes that are started in one event loop iteration, so that responses are handled in
+ * between. */
+#define LOOKS_IN_A_TURN 64
+/* A timer that fires at least this late means that the process was stalled. Shorter delays are normal on a
+ * busy machine. */
+#define MOMENT_MS 50
 
 /* --- Timing --- */
 
@@ -89,7 +93,9 @@ static void abort_without_memory(uint32_t id)
         log_error("checker: cannot run a health check (internal ID %u): out of memory; haven-checker is "
                   "exiting and will be restarted automatically",
                   id);
-        abort(); /* A restart restores all checks, whereas continuing would lose this one. */
+        /* haven-core restarts this process and sends all checks again. If the process continued, this check
+         * would silently never run. */
+        abort();
 }
 
 /* Starts or replaces a check. Returns false if the definition is invalid. */
