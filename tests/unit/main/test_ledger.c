@@ -211,6 +211,19 @@ static void two_processes_see_one_ledger(void **state)
         close(fd);
 }
 
+static void version_8_has_its_flags_at_the_recorded_offsets(void **state)
+{
+        int fd;
+        struct ledger *l = fresh(&fd);
+
+        assert_int_equal(pwrite(fd, "\1\0", 2, 35016), 2);
+        assert_true(l->can_detach && !l->watchdog_disarms);
+        assert_int_equal(pwrite(fd, "\0\1", 2, 35016), 2);
+        assert_true(!l->can_detach && l->watchdog_disarms);
+        ledger_unmap(l);
+        close(fd);
+}
+
 /* The supervisor of before stays while its core is replaced by that of a later release. */
 static void one_of_an_earlier_layout_goes_on(void **state)
 {
@@ -274,6 +287,7 @@ int main(void)
                 cmocka_unit_test(locks_make_room_before_groups_do),
                 cmocka_unit_test(two_processes_see_one_ledger),
                 cmocka_unit_test(one_of_an_earlier_layout_goes_on),
+                cmocka_unit_test(version_8_has_its_flags_at_the_recorded_offsets),
                 cmocka_unit_test(a_renewal_moves_the_supervisors_timer),
         };
 
