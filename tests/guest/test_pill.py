@@ -1,6 +1,7 @@
 """The poison pill: a node that is cut off from the network, but not from the shared disk, is reset by it, for certain."""
 import json
 import os
+import re
 
 import pytest
 
@@ -92,7 +93,9 @@ def test_a_node_that_is_cut_off_takes_its_pill_and_its_data_starts_elsewhere(lab
     t.c.wait_group("db", "alpha", names=["beta", "gamma"], timeout=40)
     # gamma has no watchdog: what it would take proves nothing, and it is left alone
     t.c["beta"].haven("fence", "gamma", "--yes", check=False)
-    wait_for(lambda: "has no armed watchdog" in t.events(), 20, lambda: "the refusal is told:\n" + t.events())
+    # The cluster leader logs the refusal. If gamma was the leader, it resigns, and alpha can be its successor.
+    wait_for(lambda: re.search("gamma: fencing failed: .*has no armed watchdog", t.events() + t.log()), 20,
+             lambda: "the refusal is logged:\n" + t.events() + t.log()[-3000:])
     for other in t.others:
         lab.cut_pair(t.alpha, t.c.machine(other.name))
     t.alpha.wait_end(40)
