@@ -53,6 +53,19 @@ and stopped in reverse order. There can be at most 64 groups, each with up to 32
 	Whether the group returns to a preferred node that has recovered: immediately (*auto*), never automatically (*manual*), or after the node
 	has been healthy for _TIME_. Default: auto.
 
+*failover-delay* = _TIME_
+	Time to wait for an unreachable active node before the group fails over, counted from that node's last heartbeat. If the node returns
+	in time, the group stays there. *haven move* and *haven confirm-off* end the wait. The setting does not delay fencing with the arbiters
+	*fence*, *ping* and *none*, or a move away from a reachable node. Groups that are linked by *with* use the longest of their delays.
+	Range: 0s to 1h. Default: 0s.
+
+*freeze-timeout* = _TIME_
+	How long a node that has lost contact with the cluster, or the carrier of a virtual IP, keeps the group frozen before it stops the
+	group. A frozen group has no virtual IPs, and its services and processes are paused. If the node returns before another node has taken
+	over, the group resumes without a restart. With 0s, the group is stopped at once. The setting has no effect on a group that has no
+	virtual IP, has *exclusive = data*, or contains scripts, agents or file systems. The guide _disturbances.md_ has the details. Range: 0s
+	to 1h. Default: 45s.
+
 *restart* = *"*_NUMBER_ *in* _TIME_*"*
 	Number of times within _TIME_ that a failed resource is restarted on the same node before the group fails over. Range: 0 to 100 times.
 	Default: 3 in 5m.

@@ -144,8 +144,8 @@ nodes. To avoid moving the groups, a package upgrade runs *haven restart* and no
 # THE LEASE FILTER
 
 A node is allowed to use its virtual IPs only while it has a lease from the cluster. With the default timing, the lease is valid for less
-than half a second, and the cluster renews it continuously. If the lease expires, havend removes the virtual IPs and stops the node's other
-resources.
+than half a second, and the cluster renews it continuously. If the lease expires, havend removes the virtual IPs and stops or freezes the
+node's other resources (see *freeze-timeout* in *haven-groups*(5)).
 
 The _lease filter_ is an eBPF packet filter that haven loads into the kernel. Its setting is *gate*, and its line in *haven status* is
 *VIP filter*. If all havend processes hang and cannot remove the virtual IPs, the packet filter blocks these addresses and so prevents split

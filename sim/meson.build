@@ -1,4 +1,5 @@
 sim_sources = files(
+  'disturbance.c',
   'jitter.c',
   'main.c',
   'scenarios.c',
@@ -13,6 +14,7 @@ sim_sources = files(
   'scenarios_etcd.c',
   'scenarios_documents.c',
   'scenarios_fence.c',
+  'scenarios_freeze.c',
   'scenarios_late.c',
   'scenarios_leases.c',
   'scenarios_locks.c',
@@ -31,6 +33,7 @@ sim_sources = files(
   'scenarios_strong.c',
   'scenarios_witness.c',
   'schedule.c',
+  'schedule_disturbance.c',
   'schedule_faults.c',
   'schedule_jitter.c',
   'tally.c',
@@ -84,6 +87,7 @@ schedules = {
   'random-maintenance': ['--seeds', plain ? '1:300' : '1:20', '--maintenance', '--arbiter', 'all'],
   'random-migration': ['--seeds', plain ? '1:300' : '1:20', '--migration', '--arbiter', 'all'],
   'random-detach': ['--seeds', plain ? '1:300' : '1:20', '--detach', '--arbiter', 'all'],
+  'random-freeze': ['--seeds', plain ? '1:1000' : '1:20', '--freeze', '--arbiter', 'all'],
   'jitter': ['--seeds', plain ? '1:100' : '1:8', '--arbiter', 'all', '--nodes', '2:4', '--jitter'],
 }
 foreach name, arguments : schedules

@@ -122,6 +122,10 @@ static struct world_config make_config(const struct schedule_options *o, uint64_
                 if (c.arbiter && c.arbiter->kind == CLUSTER_ARBITER_WEAK && c.loss > 0.02)
                         c.loss = 0.02;
         }
+        if (o->freeze) {
+                c.freeze_timeout = span_s(kind / 61 % 4 ? 45 : 2);
+                c.start_min = span_ms(kind / 67 % 2 ? 1500 : 0);
+        }
         c.locks = kind / 41 % 4 == 0;
         if (c.copies) /* a capacity or `apart` could bar the only up-to-date node */
                 c.words &= WORDS_WITH | WORDS_AFTER;
@@ -566,6 +570,8 @@ static void trouble_begins(struct schedule *s)
                 }
                 if (s->detach)
                         detach_or_attach(s);
+                if (s->c.freeze_timeout.us)
+                        schedule_disturb(s);
                 schedule_fault(s);
                 world_run(s->w, span_ms(world_random(s->w, world_random(s->w, 4) ? 700 : 4000)));
         }
@@ -642,7 +648,10 @@ struct schedule_result schedule_run(const struct schedule_options *o, uint64_t s
                  * them. */
                 if (seed % CALM_EVERY == 0 && !s.c.words) {
                         world_calm(s.w);
+                        if (o->freeze) /* the many pauses have raised the timeout, and with it the failback delay */
+                                world_run(s.w, span_s(120));
                         nothing_moves(&s);
+                        schedule_check_disturbance(&s);
                         took = takeover(&s, (uint8_t)world_random(s.w, owned_groups(&s)));
                         moves += moves_of(&s);
                         rejoin(&s);

@@ -23,6 +23,7 @@ struct schedule_options {
         bool dependents;  /* include the settings `restart-with` or `instances` */
         bool migration;   /* group0 is migrated live frequently */
         bool detach;      /* operators detach nodes */
+        bool freeze;      /* groups are frozen when the lease ends, and short disturbances are frequent */
         bool maintenance; /* operators put single groups and nodes in maintenance */
         bool jitter;      /* no faults, but recorded scheduling delays (jitter.h) */
         bool fixed;       /* with `jitter`: fixed timing instead of automatic tuning */

@@ -29,3 +29,8 @@ void schedule_jitter(struct schedule *s, span length);
 void schedule_fault(struct schedule *s);
 void schedule_order(struct schedule *s, uint8_t by, enum order_kind kind, uint8_t group, uint8_t node,
                     span lasts);
+
+/* Injects one random short disturbance (disturbance.h). */
+void schedule_disturb(struct schedule *s);
+/* Checks in a healthy cluster that a random disturbance costs at most its length plus DISTURBANCE_EXTRA. */
+void schedule_check_disturbance(struct schedule *s);

@@ -141,7 +141,9 @@ static void on_group(struct world *w, struct machine *m, const struct happening 
         }
         if (!m->core_up)
                 return;
-        if (h->result == CLUSTER_EV_STOPPED || h->result == CLUSTER_EV_START_FAILED)
+        world_account(w, w->now);
+        held->frozen = h->result == CLUSTER_EV_FROZEN && h->yes;
+        if (h->result == CLUSTER_EV_STOPPED || h->result == CLUSTER_EV_START_FAILED || held->frozen)
                 machine_set_exclusive(w, m, h->group, false);
         if (guest_is(w, h->group) &&
             (h->result == CLUSTER_EV_STOPPED || h->result == CLUSTER_EV_START_FAILED))

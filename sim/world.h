@@ -53,9 +53,11 @@ struct world_config {
         span save_min, save_max;  /* duration of a write to the state file */
         span start_max, stop_max; /* longest time to start and to stop a group */
         double start_fails;
-        double drift;              /* maximum drift of a node's clock, normally 0.01 */
-        double clock[WORLD_NODES]; /* drift of each node's clock, -0.01 to 0.01; 0: random */
-        bool data;                 /* the groups have exclusive data */
+        span start_min; /* added to each start, but not to the resumption of a frozen group */
+        span freeze_timeout, failover_delay; /* the settings of all groups with a single owner */
+        double drift;                        /* maximum drift of a node's clock, normally 0.01 */
+        double clock[WORLD_NODES];           /* drift of each node's clock, -0.01 to 0.01; 0: random */
+        bool data;                           /* the groups have exclusive data */
         /* The number of groups, starting with group0, whose data is replicated to every node
          * (world_engine.h). Cannot be combined with `data`. */
         uint8_t copies;
@@ -291,7 +293,9 @@ const struct cluster *world_brain(const struct world *w, uint8_t node);
 uint32_t world_group_id(uint8_t group);
 /* Returns the epoch of the node's latest action on the group, such as its start. */
 struct epoch world_epoch(const struct world *w, uint8_t node, uint8_t group);
-span world_unheld(const struct world *w, uint8_t group);      /* total time without a holder */
+span world_unheld(const struct world *w, uint8_t group);   /* total time without a holder */
+span world_unserved(const struct world *w, uint8_t group); /* total time in which no holder served clients */
+bool world_is_frozen(const struct world *w, uint8_t node, uint8_t group);
 span world_gate_closed(const struct world *w, uint8_t group); /* total time that a holder had no lease */
 span world_both_held(const struct world *w, uint8_t group);   /* total time with several holders */
 span world_both_longest(const struct world *w); /* longest single period with several holders of any group */

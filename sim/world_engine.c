@@ -626,7 +626,7 @@ void world_break_engine(struct world *w, uint8_t node)
         halt(w, e, "crashes");
         e->session++;
         e->busy = w->now + world_random(w, 100000);
-        if (led && m->core_up && m->held[0].exclusive && !m->held[0].stopping &&
+        if (led && m->core_up && (m->held[0].exclusive || m->held[0].frozen) && !m->held[0].stopping &&
             epoch_equal(e->epoch, m->held[0].epoch))
                 tell_group(w, e, CLUSTER_EV_ENDED, SPAN_ZERO);
 }

@@ -86,6 +86,7 @@ struct held {
         bool exclusive;  /* the group's exclusive resources are active here */
         bool everywhere; /* the group was started as an `everywhere` group */
         bool starting, stopping;
+        bool frozen;    /* the processes exist, but are frozen */
         bool waiting;   /* the start is waiting for a missing prerequisite */
         bool releasing; /* the core has begun to release the group, and has marked that in shared memory */
         bool orphan;    /* left by a havend that died, and unknown to any supervisor */
@@ -202,8 +203,10 @@ struct world {
         int64_t unheld[WORLD_GROUPS], both[WORLD_GROUPS], closed[WORLD_GROUPS];
         int64_t both_since[WORLD_GROUPS], both_longest;
         uint32_t starts[HELD_MAX];
-        int64_t started[HELD_MAX]; /* when each group was last started or restarted */
-        int64_t gone[HELD_MAX];    /* when each group last lost a holder */
+        int64_t unserved[WORLD_GROUPS];
+        struct epoch served[HELD_MAX]; /* the highest epoch whose start has finished */
+        int64_t started[HELD_MAX];     /* when each group was last started or restarted */
+        int64_t gone[HELD_MAX];        /* when each group last lost a holder */
         uint32_t moves[HELD_MAX];
         uint8_t last_holder[HELD_MAX];
         struct commit commit[COMMITS_MAX];
@@ -318,4 +321,6 @@ void world_note_apart(struct world *w);
 void world_check_step(struct world *w, struct machine *m);
 /* Checks the start order of the groups. Must be called before group `g` is started. */
 void world_check_order(struct world *w, const struct machine *m, uint8_t g);
+/* Checks that no other node has served the frozen group that `m` is about to resume (rule 42). */
+void world_check_resume(struct world *w, const struct machine *m, uint8_t g);
 void machine_set_exclusive(struct world *w, struct machine *m, uint8_t g, bool held);

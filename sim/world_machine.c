@@ -39,6 +39,8 @@ static void make_group(const struct world_config *c, uint32_t file, uint8_t g, s
         *group = (struct cluster_group){.node_count = c->nodes, .everywhere = file_spreads(c, file, g)};
         group->data = c->data && !group->everywhere;
         group->copies = g < c->copies;
+        group->freeze_timeout = group->data || group->everywhere ? SPAN_ZERO : c->freeze_timeout;
+        group->failover_delay = c->failover_delay;
         if (group->copies && !(file & FILE_PLAIN)) {
                 group->asynchronous = c->asynchronous;
                 group->never_promoted = c->never_promoted | c->asynchronous;
@@ -193,6 +195,10 @@ void machine_step(struct world *w, struct machine *m, struct cluster_event *ev)
                 return;
         ev->now = machine_clock(w, m);
         w->steps++;
+        if (ev->kind == CLUSTER_EV_STARTED && !ev->lock && !m->held[ev->group].stopping &&
+            m->held[ev->group].exclusive && epoch_equal(ev->epoch, m->held[ev->group].epoch) &&
+            epoch_compare(ev->epoch, w->served[ev->group]) > 0)
+                w->served[ev->group] = ev->epoch;
         cluster_step(m->brain, ev, &w->todo);
         if (ev->kind != CLUSTER_EV_COPY)
                 do_todo(w, m);
@@ -346,11 +352,15 @@ static void start_group(struct world *w, struct machine *m, const struct cluster
                 return;
         }
         world_check_order(w, m, a->group);
-        if (guest_is(w, a->group))
+        if (h->frozen)
+                world_check_resume(w, m, a->group);
+        else if (guest_is(w, a->group))
                 guest_start(w, m);
         else
                 w->starts[a->group]++;
-        w->started[a->group] = w->now;
+        w->started[a->group] = h->frozen ? w->started[a->group] : w->now;
+        took = h->frozen ? span_ms(1) : span_add(took, w->config.start_min);
+        h->frozen = false;
         h->starting = true;
         h->everywhere = machine_settings(w, m)->group[a->group].everywhere;
         machine_set_exclusive(w, m, a->group, true);
@@ -376,6 +386,23 @@ static void stop_group(struct world *w, struct machine *m, const struct cluster_
                      world_chance(w, m->trouble.stop_fails) ? CLUSTER_EV_STOP_FAILED : CLUSTER_EV_STOPPED);
 }
 
+/* A database keeps running as the primary while its group is frozen. */
+static void freeze_group(struct world *w, struct machine *m, const struct cluster_action *a)
+{
+        struct held *h = &m->held[a->group];
+
+        h->stopping = h->releasing = true;
+        supervisor_watch(w, m);
+        world_happen(w, world_random_span(w, span_us(50), w->config.stop_max),
+                     (struct happening){.kind = HAPPEN_GROUP,
+                                        .node = machine_index(w, m),
+                                        .life = h->job,
+                                        .group = a->group,
+                                        .epoch = h->epoch,
+                                        .result = CLUSTER_EV_FROZEN,
+                                        .yes = !world_chance(w, w->config.start_fails)});
+}
+
 static void do_action(struct world *w, struct machine *m, const struct cluster_action *a)
 {
         struct held *h = &m->held[a->group];
@@ -390,6 +417,7 @@ static void do_action(struct world *w, struct machine *m, const struct cluster_a
                 do_lock(w, m, a);
                 return;
         }
+        h->frozen &= a->kind == ACTION_START && epoch_equal(h->epoch, a->epoch);
         h->job = ++w->order;
         h->epoch = a->epoch;
         switch (a->kind) {
@@ -419,6 +447,7 @@ static void do_action(struct world *w, struct machine *m, const struct cluster_a
                              h->exclusive ? CLUSTER_EV_STARTED : CLUSTER_EV_START_FAILED);
                 break;
         case ACTION_STOP: stop_group(w, m, a); break;
+        case ACTION_FREEZE: freeze_group(w, m, a); break;
         case ACTION_ANNOUNCE:
         case ACTION_ASK:
         case ACTION_ASK_NO_MORE:

@@ -100,6 +100,27 @@ static int64_t closed_since_accounted(const struct world *w, const struct machin
         return from < until ? until - from : 0;
 }
 
+static bool is_served(const struct world *w, uint8_t g)
+{
+        for (uint8_t i = 0; i < w->config.nodes; i++) {
+                const struct machine *m = &w->machine[i];
+                if (holds(w, m, g) && !m->held[g].starting && !m->held[g].stopping && !m->paused &&
+                    !m->unable[g])
+                        return true;
+        }
+        return false;
+}
+
+span world_unserved(const struct world *w, uint8_t group)
+{
+        return span_us(w->unserved[group]);
+}
+
+bool world_is_frozen(const struct world *w, uint8_t node, uint8_t group)
+{
+        return w->machine[node].powered && w->machine[node].held[group].frozen;
+}
+
 void world_account(struct world *w, int64_t until)
 {
         if (until == w->accounted)
@@ -108,6 +129,8 @@ void world_account(struct world *w, int64_t until)
                 uint8_t a, b;
                 int n = world_holders(w, g, &a, &b);
                 bool both = n > 1 && !all_everywhere(w, g);
+                if (!is_served(w, g))
+                        w->unserved[g] += until - w->accounted;
                 if (n == 0)
                         w->unheld[g] += until - w->accounted;
                 else if (both)
@@ -207,6 +230,15 @@ static void check_holders(struct world *w, uint8_t g, bool takes)
                 w->last_holder[g] = a;
                 w->moves[g]++;
         }
+}
+
+void world_check_resume(struct world *w, const struct machine *m, uint8_t g)
+{
+        /* With a weak arbiter, one side of a partition does not know what the other side has done. */
+        if (w->settings[0][0].arbiter != CLUSTER_ARBITER_WEAK &&
+            epoch_compare(w->served[g], m->held[g].epoch) > 0)
+                world_violate(w, VIOLATION_REVIVED, "a frozen group resumes after another node has served it",
+                              machine_index(w, m), NODE_NONE);
 }
 
 /* --- Placement constraints --- */
@@ -528,6 +560,7 @@ uint64_t world_steps(const struct world *w)
 
 void world_reset_figures(struct world *w)
 {
+        memset(w->unserved, 0, sizeof(w->unserved));
         world_account(w, w->now);
         memset(w->unheld, 0, sizeof(w->unheld));
         memset(w->both, 0, sizeof(w->both));

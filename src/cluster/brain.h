@@ -119,6 +119,23 @@ struct providers {
         uint64_t groups, epochs;
 };
 
+/* This node's state for freezing one group (freeze.h). */
+struct freezing {
+        enum freeze_phase phase;    /* never FREEZE_YIELDED */
+        bool resuming;              /* the start in progress resumes the frozen group */
+        instant since;              /* when the freezing began */
+        instant ready_since;        /* since when only the leader's decision is missing */
+        instant disconnected_until; /* a move before this time is attributed to a loss of the network */
+        struct epoch unserved;      /* an epoch of this node that has certainly not finished its start */
+};
+
+/* The leader's state for handing one group back to a frozen owner. */
+struct handback {
+        struct epoch former, successor; /* no epoch between these two can have started */
+        uint8_t count;                  /* recent handbacks */
+        instant last;
+};
+
 /* The state of one group on this node. */
 struct tenure {
         enum hold_state hold;
@@ -143,6 +160,7 @@ struct tenure {
         struct providers providers; /* epochs of the `restart-with` groups when this group started */
         bool unmanaged_on_disk;     /* the state file still says that haven never managed the group */
         struct migrating migration;
+        struct freezing freezing;
 };
 
 /* This node's copy of one group's data and, if this node runs the primary, the state of the replicas. */
@@ -183,6 +201,7 @@ struct care {
         instant maintenance_since;     /* when the countdown of maintenance.left began; LONG_AGO: not yet */
         struct epoch failed_migration; /* epoch of a failed migration; the next move is not live */
         instant idle_since;            /* since when a lock has been unused; LONG_AGO: it is in use */
+        struct handback handback;
 };
 
 /* Whether a node cannot write its state, as last logged. */
@@ -255,7 +274,9 @@ struct cluster {
         bool alone_elected; /* elected with a weak arbiter's vote, so the replicated state may be outdated */
         instant lead_lease_end; /* end of the lease that a quorum has given in this term */
         instant lease_missed_since;
-        struct version alone; /* newest version committed with a weak arbiter in place of a voter */
+        instant lease_lost_at;   /* when this node's lease ended; LONG_AGO: it has one, or never had one */
+        instant reconnect_until; /* until then, the leader waits for owners to return (failover_delay.c) */
+        struct version alone;    /* newest version committed with a weak arbiter in place of a voter */
         bool resigned, leaving, left, quorum_told;
         instant resigned_at;
         struct detach detach;
@@ -458,6 +479,7 @@ void leader_by_new_voters(struct cluster *c);
 
 /* govern.c */
 void govern(struct cluster *c);
+uint64_t govern_groups_on(const struct cluster *c, uint8_t node);
 uint64_t boot_of(const struct cluster *c, uint8_t node);
 /* govern_members.c */
 void govern_members(struct cluster *c);
@@ -634,6 +656,8 @@ void lease_expire(struct cluster *c);
 void tenure_settle(struct cluster *c);
 void tenure_event(struct cluster *c, const struct cluster_event *event);
 void tenure_adopt(struct cluster *c);
+void tenure_set_hold(struct cluster *c, uint8_t g, enum hold_state hold);
+const char *tenure_start_obstacle(struct cluster *c, uint8_t g, const struct assignment *a);
 void tenure_start(struct cluster *c, uint8_t g, struct epoch epoch);
 void tenure_stop(struct cluster *c, uint8_t g, const char *why);
 /* Returns whether `g` must delay its stop for dependents that leave this node too, or that restart with

@@ -4,6 +4,7 @@
 
 #include "base/duration.h"
 #include "base/text.h"
+#include "cluster/freeze.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -142,8 +143,12 @@ void note_started(struct cluster *c, uint8_t group, struct epoch epoch)
 {
         uint8_t index = c->todo->note_count;
 
-        note(c, NOTE_GROUP_STARTED, CODE_GROUP_STARTED, c->settings->group[group].name, "started on %s",
-             node_name(c, c->settings->self));
+        if (c->tenure[group].freezing.resuming)
+                note(c, NOTE_GROUP_STARTED, CODE_GROUP_RESUMED, c->settings->group[group].name,
+                     "resumed on %s without a restart", node_name(c, c->settings->self));
+        else
+                note(c, NOTE_GROUP_STARTED, CODE_GROUP_STARTED, c->settings->group[group].name,
+                     "started on %s", node_name(c, c->settings->self));
         if (index < c->todo->note_count)
                 c->todo->note[index].epoch = epoch;
 }
@@ -191,13 +196,14 @@ static void promise_update(struct cluster *c)
         p->abreast = c->abreast;
         p->tenure_count = c->settings->group_count;
         for (uint8_t i = 0; i < p->tenure_count; i++)
-                p->tenure[i] =
-                        (struct cluster_tenure){.group = c->settings->group[i].id,
-                                                .hold = c->tenure[i].hold,
-                                                .epoch = c->tenure[i].epoch,
-                                                .sealed = c->tenure[i].sealed,
-                                                .copies = c->copies[i].own,
-                                                .goes_on = c->tenure[i].adopted && c->tenure[i].goes_on};
+                p->tenure[i] = (struct cluster_tenure){
+                        .group = c->settings->group[i].id,
+                        .hold = c->tenure[i].freezing.phase ? HOLD_STOPPING : c->tenure[i].hold,
+                        .frozen = c->tenure[i].freezing.phase != FREEZE_NONE,
+                        .epoch = c->tenure[i].epoch,
+                        .sealed = c->tenure[i].sealed,
+                        .copies = c->copies[i].own,
+                        .goes_on = c->tenure[i].adopted && c->tenure[i].goes_on};
         for (uint8_t i = 0; i < p->tenure_count; i++)
                 if (is_lock(c, i))
                         text_copy(p->tenure[i].lock, CLUSTER_NAME, c->settings->group[i].name);
@@ -254,6 +260,7 @@ static void settle(struct cluster *c)
         arbiter_watch(c);
         election_settle(c);
         leader_settle(c);
+        failover_delay_track(c);
         order_settle(c);
         foresee(c);
         copies_settle(c);
@@ -370,7 +377,7 @@ static void notice_pause(struct cluster *c)
         if (gap.us <= c->timing.dead.us)
                 return;
         note(c, NOTE_PAUSED, CODE_NODE_PAUSED, node_name(c, c->settings->self),
-             "haven did not run on this node for %s, probably because the machine was paused or overloaded. That is longer than the failure timeout, so other nodes might have taken over, and this node stops its groups",
+             "haven did not run on this node for %s, probably because the machine was paused or overloaded. That is longer than the failure timeout, so other nodes might have taken over, and this node stops or freezes its groups",
              duration_readable(gap, text));
 }
 
@@ -386,6 +393,7 @@ void cluster_step(struct cluster *c, const struct cluster_event *event, struct t
         }
         locks_update(c);
         notice_pause(c);
+        failover_delay_track(c);
         lease_expire(c);
         switch (event->kind) {
         case CLUSTER_EV_TIME:
@@ -432,6 +440,7 @@ void cluster_step(struct cluster *c, const struct cluster_event *event, struct t
         case CLUSTER_EV_RESTARTING:
         case CLUSTER_EV_MIGRATED:
         case CLUSTER_EV_MIGRATION_LOST:
+        case CLUSTER_EV_FROZEN:
         case CLUSTER_EV_FIT: tenure_event(c, event); break;
         case CLUSTER_EV_COPY_STATE:
         case CLUSTER_EV_COPIES: copies_event(c, event); break;
@@ -456,6 +465,8 @@ instant cluster_deadline(const struct cluster *c)
                         if (!is_self(c, i) && instant_before(c->stepped, silent))
                                 due = instant_min(due, silent);
                 }
+        if (instant_before(c->stepped, c->reconnect_until))
+                due = instant_min(due, c->reconnect_until);
         if ((arbiter_is_strong(c) && instant_before(c->stepped, c->arbiter_due)) ||
             (arbiter_kind(c) == CLUSTER_ARBITER_WEAK && instant_before(c->stepped, c->arbiter_needed_until)))
                 due = instant_min(due, c->arbiter_due);

@@ -69,6 +69,9 @@ struct cluster_group {
         enum cluster_failback failback;
         span failback_after; /* delay for FAILBACK_LATER */
         span forgive_after;  /* how long a failure record lasts; 0: until `haven clear` */
+        span freeze_timeout; /* how long the group may stay frozen (freeze.h); 0: it is stopped instead */
+        span failover_delay; /* how long after the owner's last heartbeat a failover may begin */
+        bool mirrors;        /* the group replicates directories */
         bool data;           /* the group has exclusive data, so rules 14 and 15 apply */
         bool accept_split;   /* setting `accept-split`: the operator accepts the risk of split brain */
         bool everywhere;     /* runs on all of its nodes at once, without a lease (everywhere.c) */
@@ -173,6 +176,9 @@ struct cluster_tenure {
         /* Set if `hold` is HOLD_STARTING only because a new haven-core is adopting the group, which had
          * already started under the previous haven-core. */
         bool goes_on;
+        /* The group is frozen or is being frozen. `hold` is then HOLD_STOPPING, so that a restarted
+         * haven-core stops the group. */
+        bool frozen;
         char lock[CLUSTER_NAME]; /* the lock's name, with LOCK_MARK; "" for a group */
 };
 
@@ -238,6 +244,9 @@ enum cluster_event_kind {
         CLUSTER_EV_STOPPED,
         CLUSTER_EV_STOP_FAILED,
         CLUSTER_EV_FAILED, /* the running group has failed and cannot be recovered on this node */
+        /* The result of ACTION_FREEZE. Without `yes`, the group cannot be frozen, or can no longer be
+         * resumed. */
+        CLUSTER_EV_FROZEN,
         /* Reports this node's eligibility for the group. If `yes` is set, the node is eligible. Otherwise
          * `unable` decides: if it is set, the node cannot run the group at all; if not, the node is only
          * degraded, and other nodes are preferred. */
@@ -337,6 +346,9 @@ enum cluster_action_kind {
         ACTION_MIGRATE_FROM,
         /* Mark the group as being released, but stop none of its resources until ACTION_STOP follows. */
         ACTION_STOP_LATER,
+        /* Remove the virtual IPs and freeze the processes. ACTION_START with the same epoch resumes the
+         * group. */
+        ACTION_FREEZE,
         ACTION_FENCE /* power off `node` and verify it; the result is CLUSTER_EV_FENCED */
 };
 

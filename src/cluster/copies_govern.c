@@ -178,7 +178,7 @@ void copies_doubt(struct cluster *c)
 {
         for (uint8_t g = 0; g < c->settings->group_count; g++) {
                 struct assignment *a = document_group(&c->state.document, c->settings->group[g].id);
-                enum hold_state hold = c->tenure[g].hold;
+                enum hold_state hold = c->tenure[g].freezing.phase ? HOLD_STOPPING : c->tenure[g].hold;
                 if (!has_copies(c, g) || !a || a->current == 0 || hold == HOLD_STARTING ||
                     hold == HOLD_STARTED)
                         continue;

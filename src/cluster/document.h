@@ -196,7 +196,8 @@ uint8_t release_feature_level(void);
 #define FEATURE_MAINTENANCE 4 /* maintenance of one group, resource or node; raised at its first use */
 #define FEATURE_MIGRATION   5 /* live migration; raised only if a group uses it */
 #define FEATURE_DETACH      6 /* detached nodes; raised at the first use */
-#define FEATURE_NEWEST      FEATURE_DETACH
+#define FEATURE_FREEZE      7 /* frozen groups; never raised, but all voters must support it */
+#define FEATURE_NEWEST      FEATURE_FREEZE
 
 #define LOCK_MARK '@' /* first character of every lock name, and of no group name */
 

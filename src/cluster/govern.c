@@ -4,6 +4,7 @@
  * stored it. The exception is heal_before_commit(). */
 #include "cluster/brain.h"
 #include "cluster/detach_guard.h"
+#include "cluster/freeze.h"
 #include "cluster/maintenance.h"
 #include "cluster/migration.h"
 #include "cluster/policies.h"
@@ -139,11 +140,14 @@ static void give(struct cluster *c, uint8_t g, uint8_t node, enum placement_reas
         char first[NOTE_TEXT];
         struct assignment *a = edit_group(c, g);
         struct epoch previous = a->epoch;
+        bool is_first_successor =
+                a->owner == NODE_NONE && epoch_equal(c->care[g].handback.successor, previous);
 
         a->owner = node;
         a->owner_boot = node == NODE_NONE ? 0 : boot_of(c, node);
         a->epoch = node == NODE_NONE ? a->epoch : next_epoch(c);
         migration_open(c, g, a, previous);
+        freeze_record_successor(c, g, a, is_first_successor ? c->care[g].handback.former : (struct epoch){0});
         note(c, NOTE_GROUP_MOVED, CODE_GROUP_ASSIGNED, c->settings->group[g].name, "%s %s: %s%s",
              node == NODE_NONE ? "not assigned to" : "assigned to",
              node == NODE_NONE ? "any node" : node_name(c, node), placement_reason_text(why),
@@ -160,22 +164,24 @@ static bool from_released(const struct cluster *c, uint8_t g, const struct assig
 }
 
 /* Clears `from` when the source of a switchover has released the group. If the source has failed instead and
- * its lease has expired, replaces `from` with a debt. */
+ * its lease has expired, or if it has frozen the group, replaces `from` with a debt. */
 static void settle_from(struct cluster *c, uint8_t g, const struct assignment *a)
 {
         uint8_t from = a->from;
 
-        if (from == NODE_NONE)
+        if (from == NODE_NONE || freeze_handback_is_unproven(c, g, a))
                 return;
+        bool failed = !peer_present(c, from) && instant_reached(c->now, leases_over(c, from));
         if (from_released(c, g, a)) {
                 edit_group(c, g)->from = NODE_NONE;
-        } else if (!peer_present(c, from) && instant_reached(c->now, leases_over(c, from)) &&
-                   can_owe(a, from)) {
+        } else if ((failed || freeze_source_is_frozen(c, g, a)) && can_owe(a, from)) {
                 struct assignment *edit = edit_group(c, g);
                 /* The boot under which the source held the group is not recorded, but it cannot be later than
                  * the newest known one. */
                 uint64_t boot = boot_of(c, from), known = c->state.document.member[from].boot;
                 add_debt(c, edit, from, boot > known ? boot : known, edit->from_epoch);
+                if (epoch_compare(edit->from_epoch, edit->epoch) <= 0)
+                        freeze_record_successor(c, g, edit, edit->from_epoch);
                 edit->from = NODE_NONE;
         }
 }
@@ -205,6 +211,8 @@ static bool heal(struct cluster *c, uint8_t g, const struct assignment *a)
                 struct debt d = a->debt[i];
                 if (!peer_holds(c, d.node, g, d.epoch) || boot_of(c, d.node) != d.boot)
                         continue;
+                if (hold_on(c, d.node, g).freeze != FREEZE_NONE)
+                        continue; /* The group does not run there, so rule 42 applies. */
                 if (fitness(c, g, d.node) != PLACE_FIT && fitness(c, g, d.node) != PLACE_MAINTENANCE)
                         /* The former owner runs the group but is not eligible, so the newer owner keeps
                          * it. */
@@ -349,9 +357,17 @@ static bool is_declined(const struct cluster *c, uint8_t g, const struct assignm
         return false;
 }
 
+/* Returns whether the frozen owner has stopped the group during a handback, and the successor runs it. */
+static bool handback_has_failed(const struct cluster *c, uint8_t g, const struct assignment *a)
+{
+        return freeze_is_handback(a) && peer_released(c, a->owner, g, a->owner_boot, a->epoch) &&
+               peer_holds(c, a->from, g, a->from_epoch);
+}
+
 static void take_from_silent(struct cluster *c, uint8_t g, uint8_t to, enum placement_reason why)
 {
         struct assignment *a = edit_group(c, g);
+        struct epoch former = a->from == NODE_NONE ? a->epoch : (struct epoch){0};
 
         add_debt(c, a, a->owner, a->owner_boot, a->epoch);
         forget_wish(c, g, a->owner);
@@ -360,6 +376,7 @@ static void take_from_silent(struct cluster *c, uint8_t g, uint8_t to, enum plac
              node_name(c, a->owner));
         if (!turn_back(c, g, to))
                 give(c, g, to, why);
+        freeze_record_successor(c, g, a, former);
 }
 
 static void move(struct cluster *c, uint8_t g, uint8_t to, enum placement_reason why)
@@ -415,12 +432,16 @@ bool govern_tend(struct cluster *c, uint8_t g, const struct assignment *a)
         }
         if (a->debt_count && arbiter_kind(c) == CLUSTER_ARBITER_WEAK && heal(c, g, a))
                 return false;
+        if (!suspended && freeze_hand_back(c, g, a))
+                return false;
         forgive(c, g, a);
         settle_from(c, g, a);
         if (migration_govern(c, g, a) || suspended)
                 return false;
         if (a->owner != NODE_NONE && peer_present(c, a->owner))
                 judge_owner(c, g, a);
+        if (handback_has_failed(c, g, a))
+                (void)turn_back(c, g, a->from);
         if (is_declined(c, g, a)) {
                 forget_wish(c, g, a->owner);
                 (void)turn_back(c, g, a->from);
@@ -440,7 +461,7 @@ static bool owes(const struct assignment *a, uint8_t node)
 
 /* Returns the groups that occupy the node: those that it owns, and those that it has yet to release. A node
  * from which a group was taken may still be stopping that group. */
-static uint64_t groups_on(const struct cluster *c, uint8_t node)
+uint64_t govern_groups_on(const struct cluster *c, uint8_t node)
 {
         uint64_t groups = 0;
 
@@ -544,7 +565,7 @@ static bool under_way(const struct cluster *c, uint64_t unit, uint8_t to)
 static bool may_go(const struct cluster *c, const struct placement_query *q, uint64_t unit,
                    const struct placement *p)
 {
-        return placement_room(q, unit, groups_on(c, p->to) & ~unit, p->to, NULL) &&
+        return placement_room(q, unit, govern_groups_on(c, p->to) & ~unit, p->to, NULL) &&
                (must_leave(p->why) || !under_way(c, unit, p->to));
 }
 
@@ -571,10 +592,15 @@ static void place_group(struct cluster *c, const struct placement_query *q, uint
                 if (to != NODE_NONE && !wait_for_preferred(c, q, p))
                         give(c, g, to, p->why);
         } else if (!peer_present(c, a->owner) && !released) {
+                if (p->why != PLACEMENT_WANTED && failover_is_delayed(c, g, a->owner))
+                        return;
                 if (instant_reached(c->now, leases_over(c, a->owner)) && can_owe(a, a->owner))
                         take_from_silent(c, g, to, p->why);
         } else if (to != a->owner) {
-                move(c, g, to, p->why);
+                /* A failback would restart a frozen group that may be about to be handed back. */
+                if (p->why != PLACEMENT_FAILBACK || to == NODE_NONE ||
+                    hold_on(c, to, g).freeze == FREEZE_NONE)
+                        move(c, g, to, p->why);
         } else if (released && !copies_pause(c, g, a)) {
                 /* The owner has released the group, for example after its lease expired or after a reboot.
                  * Issue a new epoch. */

@@ -120,6 +120,15 @@ static inline bool migration_is_incoming(enum migration_phase phase)
         return phase >= MIGRATION_PREPARING;
 }
 
+/* A node's part in freezing a group (freeze.h). */
+enum freeze_phase {
+        FREEZE_NONE,
+        FREEZE_PENDING, /* the group is being frozen, and may still be active */
+        FREEZE_DONE,    /* the virtual IPs are removed, and the processes are frozen */
+        FREEZE_YIELDED, /* in a handback: the node has given up the epoch `sealed` before serving the group */
+        FREEZE_PHASES
+};
+
 /* A node's report on one group. */
 struct hold {
         uint32_t group; /* text_id() of the group's name */
@@ -135,6 +144,7 @@ struct hold {
         enum migration_phase migration;
         /* The target's epoch, which identifies the migration. No epoch if `migration` is MIGRATION_NONE. */
         struct epoch migration_epoch;
+        enum freeze_phase freeze;
 };
 
 /* The types of operator commands, which a node forwards to the leader. */

@@ -11,6 +11,7 @@
  * The leader repeats a heartbeat that is not acknowledged, and a follower repeats an acknowledgment that is
  * not followed by a grant. */
 #include "cluster/brain.h"
+#include "cluster/freeze.h"
 
 #include <assert.h>
 #include <string.h>
@@ -165,7 +166,7 @@ static bool document_would_harm(const struct cluster *c, uint8_t to)
                 const struct assignment *a = assigned(c, g);
                 for (uint8_t i = 0; a && i < a->debt_count; i++)
                         if (a->debt[i].node == to && fitness(c, g, to) == PLACE_FIT &&
-                            peer_holds(c, to, g, a->debt[i].epoch))
+                            peer_holds(c, to, g, a->debt[i].epoch) && !freeze_is_reported(hold_of(c, to, g)))
                                 return true;
         }
         return false;

@@ -5,13 +5,14 @@
  *                                    |-> FAILED --^ |-> STUCK (a stop failed, and is retried)
  *
  * An epoch is sealed before its stop begins, and is never started again (rule 12). When its lease expires,
- * the node stops its exclusive resources, whatever the replicated state says, unless the node is detached
- * (rule 39). */
+ * the node stops or freezes its groups, whatever the replicated state says, unless the node is detached (rule
+ * 39). A frozen group is in the state STARTING (freeze.h). */
 #include "cluster/brain.h"
 #include "cluster/migration.h"
 #include "cluster/policies.h"
 
 #include "base/text.h"
+#include "cluster/freeze.h"
 
 #include <assert.h>
 #include <string.h>
@@ -37,16 +38,20 @@ static const unsigned next_holds[] = {
         [HOLD_WARM] = TO(HOLD_WARM) | TO(HOLD_STARTING) | TO(HOLD_STOPPING) | TO(HOLD_STUCK) | TO(HOLD_NONE),
         [HOLD_STARTING] = TO(HOLD_STARTING) | TO(HOLD_STARTED) | TO(HOLD_FAILED) | TO(HOLD_STOPPING) |
                           TO(HOLD_STUCK) | TO(HOLD_NONE),
-        [HOLD_STARTED] = TO(HOLD_FAILED) | TO(HOLD_STOPPING) | TO(HOLD_STUCK),
+        [HOLD_STARTED] = TO(HOLD_STARTING) | TO(HOLD_FAILED) | TO(HOLD_STOPPING) | TO(HOLD_STUCK),
         [HOLD_FAILED] = TO(HOLD_STOPPING) | TO(HOLD_STUCK),
         [HOLD_STOPPING] = TO(HOLD_STUCK) | TO(HOLD_NONE),
         [HOLD_STUCK] = TO(HOLD_STUCK) | TO(HOLD_NONE),
 };
 
-static void set_hold(struct cluster *c, uint8_t g, enum hold_state hold)
+void tenure_set_hold(struct cluster *c, uint8_t g, enum hold_state hold)
 {
         assert(next_holds[c->tenure[g].hold] & TO(hold));
         c->tenure[g].hold = hold;
+        if (hold != HOLD_STARTING) {
+                c->tenure[g].freezing.phase = FREEZE_NONE;
+                c->tenure[g].freezing.resuming = false;
+        }
         c->changed = true;
 }
 
@@ -100,6 +105,7 @@ struct hold tenure_hold(const struct cluster *c, uint8_t g)
                              .unfit = t->unfit,
                              .start_failed = t->hold == HOLD_STARTED ? t->announces_restart : t->start_failed,
                              .refused = t->refused,
+                             .freeze = freeze_reported(c, g),
                              .migration = phase,
                              .migration_epoch = phase ? t->migration.is.epoch : (struct epoch){0}};
 }
@@ -121,7 +127,7 @@ void tenure_stop(struct cluster *c, uint8_t g, const char *why)
         t->released = t->hold == HOLD_WARM;
         note(c, NOTE_TRACE, CODE_NONE, name_of(c, g), "stopping the group: %s", why);
         t->stop_why = why;
-        set_hold(c, g, HOLD_STOPPING);
+        tenure_set_hold(c, g, HOLD_STOPPING);
         migration_stopping(c, g);
         /* The stop is deferred while a migrated resource may still arrive (rule 37). */
         t->unasked = t->migration.expects;
@@ -140,10 +146,14 @@ void lease_expire(struct cluster *c)
                         continue; /* No part of the group is exclusive. */
                 if (hold != HOLD_WARM && hold != HOLD_STARTING && hold != HOLD_STARTED && hold != HOLD_FAILED)
                         continue;
+                if (c->tenure[g].freezing.phase != FREEZE_NONE)
+                        continue;
                 if (!told)
                         note(c, NOTE_LEASE_LOST, CODE_LEASE_EXPIRED, node_name(c, c->settings->self),
-                             "this node stops its groups, because it lost contact with the cluster leader and could not renew its permission to run them (lease); check the quorum with 'haven status'");
+                             "this node stops or freezes its groups, because it lost contact with the cluster leader and could not renew its permission to run them (lease); check the quorum with 'haven status'");
                 told = true;
+                if (freeze_begin(c, g, "the node has lost contact with the cluster"))
+                        continue;
                 tenure_stop(
                         c, g,
                         "this node lost contact with the cluster leader, so its permission to run groups (lease) has expired");
@@ -206,7 +216,7 @@ static bool waits_for_release(const struct cluster *c, uint8_t g, const struct a
 /* Returns why the exclusive part must not start here yet, or NULL (rules 11, 14 and 15). The decision to stop
  * waiting for a silent old owner counts only when it is committed. Until then, another node may have become
  * the leader, and may renew the old owner's lease. */
-static const char *start_obstacle(struct cluster *c, uint8_t g, const struct assignment *a)
+const char *tenure_start_obstacle(struct cluster *c, uint8_t g, const struct assignment *a)
 {
         const struct cluster_group *group = &c->settings->group[g];
 
@@ -215,7 +225,7 @@ static const char *start_obstacle(struct cluster *c, uint8_t g, const struct ass
                 return "the previously active node has not stopped the group yet";
         for (uint8_t i = 0; i < c->settings->node_count; i++)
                 if (!is_self(c, i) && peer_heard_within(c, i, c->timing.dead) &&
-                    hold_of(c, i, g)->state >= HOLD_STARTING)
+                    hold_of(c, i, g)->state >= HOLD_STARTING && hold_of(c, i, g)->freeze != FREEZE_DONE)
                         return "another node reports that it still runs the group";
         if (has_copies(c, g) &&
             !(document_group_const(&c->committed, group->id)->current & 1ULL << c->settings->self))
@@ -255,7 +265,8 @@ static bool lifetime_runs(struct cluster *c, uint8_t g, const struct assignment 
 {
         struct care *care = &c->care[g];
 
-        if (a->debt_count == 0 || c->settings->ungated_wait.us == 0 || is_lock(c, g))
+        if (a->debt_count == 0 || c->settings->ungated_wait.us == 0 || is_lock(c, g) ||
+            freeze_covers_debts(c, g, a))
                 return false;
         if (!epoch_equal(care->owed_epoch, a->epoch)) {
                 care->owed_epoch = a->epoch;
@@ -270,7 +281,7 @@ static bool lifetime_runs(struct cluster *c, uint8_t g, const struct assignment 
 static void start(struct cluster *c, uint8_t g, const struct assignment *a)
 {
         struct tenure *t = &c->tenure[g];
-        const char *obstacle = start_obstacle(c, g, a);
+        const char *obstacle = tenure_start_obstacle(c, g, a);
 
         /* No operator is needed if the old owner is online and is handing the group over. */
         if (obstacle && (a->from == NODE_NONE || !peer_present(c, a->from)))
@@ -280,23 +291,24 @@ static void start(struct cluster *c, uint8_t g, const struct assignment *a)
                  * source must report HOLD_NONE to prove its release. */
                 if (t->hold == HOLD_NONE && a->from != NODE_NONE && !is_self(c, a->from)) {
                         t->warm_ready = false;
-                        set_hold(c, g, HOLD_WARM);
+                        tenure_set_hold(c, g, HOLD_WARM);
                         act(c, ACTION_WARM, g, t->epoch, false);
                 } else if (t->hold == HOLD_WARM && !is_warming(c, g) && migration_begin_receiving(c, g)) {
                         t->start_failed = t->refused = t->ended = t->adopted = false;
-                        set_hold(c, g, HOLD_STARTING);
+                        tenure_set_hold(c, g, HOLD_STARTING);
                 }
                 return;
         }
         assert(have_lease(c));                          /* rule 10 */
         assert(epoch_compare(t->epoch, t->sealed) > 0); /* rule 12 */
         assert(a->owner_boot == c->self.boot);          /* rule 13 */
-        bool handed_over = (t->hold == HOLD_WARM || a->from != NODE_NONE) && a->debt_count == 0;
+        bool handed_over = (t->hold == HOLD_WARM || a->from != NODE_NONE) &&
+                           (a->debt_count == 0 || freeze_covers_debts(c, g, a));
         c->care[g].blocked_told = false;
         t->start_failed = t->refused = t->ended = t->adopted = false;
         t->providers = restart_with_providers(c, g);
         t->migration.phase = MIGRATION_NONE;
-        set_hold(c, g, HOLD_STARTING);
+        tenure_set_hold(c, g, HOLD_STARTING);
         copies_begin(c, g);
         /* Probe the addresses first, because another host may be using them. This is unnecessary in a
          * switchover whose old owner has confirmed its stop. */
@@ -311,7 +323,7 @@ void tenure_start(struct cluster *c, uint8_t g, struct epoch epoch)
         t->epoch = epoch;
         t->start_failed = t->refused = t->adopted = false;
         t->providers = restart_with_providers(c, g);
-        set_hold(c, g, HOLD_STARTING);
+        tenure_set_hold(c, g, HOLD_STARTING);
         act(c, ACTION_START, g, epoch, false);
 }
 
@@ -324,13 +336,14 @@ static bool taker_is_ready(const struct cluster *c, const struct assignment *a, 
                 return true;
         const struct hold *h = hold_of(c, a->owner, g);
         return peer_heard_within(c, a->owner, c->timing.dead) && h->state != HOLD_NONE &&
-               epoch_equal(h->epoch, a->epoch);
+               epoch_equal(h->epoch, a->epoch) && !freeze_refuses_handback(c, g, a);
 }
 
 bool tenure_dependents_go_too(const struct cluster *c, uint8_t g)
 {
         for (uint8_t o = 0; o < c->settings->group_count; o++)
                 if (c->settings->group[o].after & 1ULL << g && tenure_hold(c, o).state >= HOLD_STARTING &&
+                    c->tenure[o].freezing.phase != FREEZE_DONE &&
                     (!claim_of(c, &c->state.document, o).owner || (c->leaving && is_suspended(c, o))) &&
                     !c->settings->group[o].everywhere)
                         return true;
@@ -339,12 +352,22 @@ bool tenure_dependents_go_too(const struct cluster *c, uint8_t g)
 
 static const char MOVING_AWAY[] = "the group is moving to another node";
 
+static void hand_over(struct cluster *c, uint8_t g, const struct assignment *a)
+{
+        if (!freeze_begin_for_move(c, g))
+                tenure_stop(c, g,
+                            a->owner == NODE_NONE ? "the cluster leader told this node to stop the group"
+                                                  : MOVING_AWAY);
+}
+
 static void settle_held(struct cluster *c, uint8_t g, const struct assignment *a)
 {
         struct tenure *t = &c->tenure[g];
         struct claim claim = claim_of(c, &c->state.document, g);
 
-        if (maintenance_stops_now(c, g))
+        if (t->freezing.phase != FREEZE_NONE)
+                freeze_settle(c, g, a);
+        else if (maintenance_stops_now(c, g))
                 tenure_stop(
                         c, g,
                         "havend is shutting down, which stops this node's groups even in maintenance mode");
@@ -353,9 +376,7 @@ static void settle_held(struct cluster *c, uint8_t g, const struct assignment *a
         else if (claim.from && version_equal(c->committed.version, c->state.document.version) &&
                  (t->hold == HOLD_FAILED || (taker_is_ready(c, a, g) && !tenure_dependents_go_too(c, g) &&
                                              !migration_keeps_source(c, g))))
-                tenure_stop(c, g,
-                            a->owner == NODE_NONE ? "the cluster leader told this node to stop the group"
-                                                  : MOVING_AWAY);
+                hand_over(c, g, a);
         else if (migration_awaits_start(c, g))
                 start(c, g, a);
         else if (!migration_is_incoming(t->migration.phase))
@@ -423,6 +444,7 @@ static void settle_group(struct cluster *c, uint8_t g)
 
         track_conflict(c, g, a);
         maintenance_track(c, g);
+        freeze_track(c, g, a);
         switch (t->hold) {
         case HOLD_NONE:
                 if (!a)
@@ -521,7 +543,7 @@ static void end(struct cluster *c, uint8_t g)
 
         seal(t, t->epoch);
         t->released = t->warm_ready = false;
-        set_hold(c, g, HOLD_NONE);
+        tenure_set_hold(c, g, HOLD_NONE);
 }
 
 static void on_stop_failed(struct cluster *c, uint8_t g, const char *text)
@@ -534,7 +556,7 @@ static void on_stop_failed(struct cluster *c, uint8_t g, const char *text)
                 note(c, NOTE_GROUP_BLOCKED, CODE_STOP_FAILED, name_of(c, g),
                      "stop failed, because %s. The group cannot start elsewhere until it has stopped here. haven retries every %u s; if the stop keeps failing, stop the resource manually",
                      text, STUCK_RETRY_S);
-        set_hold(c, g, HOLD_STUCK);
+        tenure_set_hold(c, g, HOLD_STUCK);
 }
 
 static void on_not_started(struct cluster *c, uint8_t g, const struct cluster_event *event, const char *text)
@@ -611,7 +633,9 @@ static bool expected(const struct tenure *t, const struct cluster_event *event)
 {
         switch (event->kind) {
         case CLUSTER_EV_WARMED: return t->hold == HOLD_WARM && epoch_equal(t->epoch, event->epoch);
-        case CLUSTER_EV_STARTED: return t->hold == HOLD_STARTING && epoch_equal(t->epoch, event->epoch);
+        case CLUSTER_EV_STARTED:
+                return t->hold == HOLD_STARTING && t->freezing.phase == FREEZE_NONE &&
+                       epoch_equal(t->epoch, event->epoch);
         case CLUSTER_EV_START_FAILED:
         case CLUSTER_EV_REFUSED:
                 return (t->hold == HOLD_STARTING || t->hold == HOLD_WARM) &&
@@ -646,7 +670,7 @@ void tenure_event(struct cluster *c, const struct cluster_event *event)
         switch (event->kind) {
         case CLUSTER_EV_WARMED:
                 t->warm_ready = true;
-                set_hold(c, g, HOLD_WARM);
+                tenure_set_hold(c, g, HOLD_WARM);
                 break;
         case CLUSTER_EV_STARTED:
                 /* An adopted group was never stopped, so do not report a start. */
@@ -656,15 +680,19 @@ void tenure_event(struct cluster *c, const struct cluster_event *event)
                              node_name(c, c->settings->self));
                 else
                         note_started(c, g, t->epoch);
-                set_hold(c, g, HOLD_STARTED);
+                tenure_set_hold(c, g, HOLD_STARTED);
                 break;
         case CLUSTER_EV_START_FAILED:
         case CLUSTER_EV_REFUSED: on_not_started(c, g, event, text); break;
         case CLUSTER_EV_FAILED:
                 note(c, NOTE_GROUP_FAILED, CODE_RUN_FAILED, name_of(c, g), "failed on %s: %s",
                      node_name(c, c->settings->self), text);
-                set_hold(c, g, HOLD_FAILED);
+                if (t->freezing.phase != FREEZE_NONE)
+                        tenure_stop(c, g, "the group has failed");
+                else
+                        tenure_set_hold(c, g, HOLD_FAILED);
                 break;
+        case CLUSTER_EV_FROZEN: freeze_event(c, g, event); break;
         case CLUSTER_EV_ENDED: on_ended(c, g, text); break;
         case CLUSTER_EV_RELEASED:
                 t->released = true;

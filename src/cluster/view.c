@@ -7,6 +7,7 @@
 #include "base/duration.h"
 #include "base/text.h"
 #include "cluster/append.h"
+#include "cluster/freeze.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -445,6 +446,13 @@ static enum group_state owned(const struct cluster *c, uint8_t g, const struct a
 {
         struct hold h = hold_on(c, a->owner, g);
 
+        if (!present(c, a->owner, now) && instant_before(now, failover_delay_end(c, g, a->owner))) {
+                set_reason(
+                        r, CODE_FAILOVER_DELAYED,
+                        "%s is unreachable; waiting for that node to return (setting 'failover-delay'); run 'haven move %s' to fail over now",
+                        node_name(c, a->owner), c->settings->group[g].name);
+                return GROUP_STARTING;
+        }
         if (!present(c, a->owner, now)) {
                 set_reason(
                         r, CODE_OWNER_UNREACHABLE,
@@ -463,6 +471,9 @@ static enum group_state owned(const struct cluster *c, uint8_t g, const struct a
         if (fitness(c, g, a->owner) == PLACE_UNABLE)
                 tell_unable(c, g, r);
         bool current = epoch_equal(h.epoch, a->epoch);
+        if (current && freeze_is_reported(&h) && !r->text[0])
+                set_reason(r, CODE_GROUP_FROZEN, "frozen on %s, and waiting to resume there",
+                           node_name(c, a->owner));
         if (current && h.state == HOLD_STARTED)
                 return GROUP_STARTED;
         if (a->from != NODE_NONE && !is_self(c, a->from) && present(c, a->from, now) &&
@@ -540,12 +551,19 @@ enum group_state cluster_group_status(const struct cluster *c, uint8_t group, in
 
         if (!pending || c->settings->group[group].everywhere || !lacks_quorum(c, now))
                 return state;
-        if (ret_reason->code == CODE_OWNER_UNREACHABLE) {
+        if (ret_reason->code == CODE_OWNER_UNREACHABLE || ret_reason->code == CODE_FAILOVER_DELAYED) {
                 /* The owner may still run the group on the other side of a partition. */
                 set_reason(ret_reason, CODE_NO_QUORUM,
                            "its active node %s is unreachable, and no failover is possible without a quorum",
                            node_name(c, a->owner));
                 return GROUP_BLOCKED;
+        }
+        if (a->owner != NODE_NONE && hold_on(c, a->owner, group).freeze == FREEZE_DONE) {
+                set_reason(
+                        ret_reason, CODE_NO_QUORUM,
+                        "no quorum; the group is frozen on %s, and resumes when the quorum is restored unless another node has taken over",
+                        node_name(c, a->owner));
+                return GROUP_STOPPED;
         }
         /* An owner that this node can reach may have a quorum with nodes that this node cannot reach. */
         if (a->owner != NODE_NONE && hold_on(c, a->owner, group).state >= HOLD_STARTING)

@@ -311,6 +311,7 @@ struct config_group {
         span restart_window;
         /* Time after which a recorded failure is forgotten; 0 keeps it until `haven clear`. */
         span forgive_after;
+        span freeze_timeout, failover_delay;
         enum exclusive_kind exclusive;
         bool accept_split;
         enum initial_state initial_state;

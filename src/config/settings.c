@@ -3,6 +3,7 @@
 #include "config/settings.h"
 
 #include "base/text.h"
+#include "config/freeze.h"
 #include "config/replicas.h"
 
 #include <string.h>
@@ -55,6 +56,9 @@ static void set_group(const struct config *c, const struct config_group *from, s
         to->failback = failback[from->failback];
         to->failback_after = from->failback_after;
         to->forgive_after = from->forgive_after;
+        to->freeze_timeout = config_group_freezes(from) ? from->freeze_timeout : SPAN_ZERO;
+        to->failover_delay = from->failover_delay;
+        to->mirrors = config_has_mirror(from, NULL);
         to->data = from->exclusive == EXCLUSIVE_DATA && !config_disks_shut_out(c, from);
         to->accept_split = from->accept_split;
         to->everywhere = from->everywhere;

@@ -1,5 +1,6 @@
 /* The rows of the settings table for a group section. See words.h for the columns. */
 #include "config/attributes.h"
+#include "config/mirror.h"
 #include "config/words.h"
 
 #include "base/text.h"
@@ -36,6 +37,12 @@ const struct word group_words[] = {
          .help = "state of the group when it is added to the cluster; default: started"},
         {"group", "failback", &type_failback, .fallback = "auto",
          .help = "whether the group returns to a preferred node"},
+        {"group", "failover-delay", &type_later_span, .offset = GROUP(failover_delay), .most = HOUR,
+         .fallback = "0s", .at_first = "",
+         .help = "time to wait for an unreachable active node before a failover"},
+        {"group", "freeze-timeout", &type_later_span, .offset = GROUP(freeze_timeout), .most = HOUR,
+         .fallback = "45s", .at_first = "",
+         .help = "how long a disconnected node keeps the group frozen; 0s stops it at once"},
         {"group", "restart", &type_restart, .fallback = "3 in 5m",
          .help = "local restarts allowed before a failover"},
         {"group", "forgive", &type_span, .offset = GROUP(forgive_after), .least = 0, .most = 365 * DAY,

@@ -659,6 +659,8 @@ void core_runs_close(struct core *core);
 void core_runs_look(struct core *core);
 /* Stops the group as soon as its `haven run` commands have exited, or when the lease expires. */
 void core_runs_stop(struct core *core, int group);
+/* Freezes the group, unless a command of `haven run` is entitled to time for exiting. */
+void core_runs_freeze(struct core *core, int group, struct epoch epoch);
 
 /* locks.c */
 int core_locks_open(struct core *core);

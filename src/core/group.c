@@ -178,6 +178,10 @@ void core_act_begins(struct core *core, const struct cluster_action *a)
 {
         struct ledger *l = core->inherited.ledger;
 
+        if (a->kind == ACTION_FREEZE) {
+                ledger_group_freeze(entry(core, a->group));
+                each_address(core, a->group, ledger_address_release_begin);
+        }
         if (a->kind != ACTION_STOP && a->kind != ACTION_STOP_LATER)
                 return;
         ledger_group_release_begin(ledger_group(l, a->lock ? a->lock : core->config->group[a->group].id));
@@ -207,6 +211,7 @@ void core_act(struct core *core, const struct cluster_action *a)
                 engine_adopt(core->engine, a->group, to_engine(a->epoch));
                 break;
         case ACTION_STOP: core_runs_stop(core, a->group); break;
+        case ACTION_FREEZE: core_runs_freeze(core, a->group, a->epoch); break;
         case ACTION_ANNOUNCE:
                 engine_announce(core->engine, a->group);
                 core_notify_repeat(core, a->group);
@@ -499,6 +504,12 @@ void core_report(void *user, const struct engine_report *r)
                 tell_brain(core, r, CLUSTER_EV_STOP_FAILED, false);
                 core_stop_failed(core, r->group);
                 break;
+        case ENGINE_FROZEN:
+                checks_stop(core, r->group);
+                each_address(core, r->group, ledger_address_free);
+                tell_brain(core, r, CLUSTER_EV_FROZEN, true);
+                break;
+        case ENGINE_NOT_FROZEN: tell_brain(core, r, CLUSTER_EV_FROZEN, false); break;
         case ENGINE_FAILED: tell_brain(core, r, CLUSTER_EV_FAILED, false); break;
         case ENGINE_ENDED: tell_brain(core, r, CLUSTER_EV_ENDED, false); break;
         case ENGINE_MIGRATED: tell_brain(core, r, CLUSTER_EV_MIGRATED, true); break;

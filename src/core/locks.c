@@ -581,6 +581,7 @@ void core_locks_act(struct core *core, const struct cluster_action *a)
         case ACTION_MIGRATE_TO:
         case ACTION_MIGRATE_ABORT:
         case ACTION_MIGRATE_FROM:
+        case ACTION_FREEZE:
         case ACTION_STOP_LATER:
         case ACTION_FENCE: break;
         }

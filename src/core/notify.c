@@ -67,13 +67,13 @@ static struct notified *entry(struct core *core, uint32_t group)
 }
 
 /* Returns the group's state on this node. A started group that this haven-core is still adopting counts as
- * started. */
+ * started, and a frozen group as not held. */
 static enum hold_state hold_of(const struct core *core, uint32_t group)
 {
         const struct cluster_promise *p = cluster_promise(core->brain);
 
         for (uint8_t i = 0; i < p->tenure_count; i++)
-                if (p->tenure[i].group == group)
+                if (p->tenure[i].group == group && !p->tenure[i].frozen)
                         return p->tenure[i].hold == HOLD_STARTING && p->tenure[i].goes_on ? HOLD_STARTED
                                                                                           : p->tenure[i].hold;
         return HOLD_NONE;

@@ -140,7 +140,7 @@ static enum haven_state state_of(const struct cluster_tenure *t)
         switch (t->hold) {
         case HOLD_STARTING: return t->goes_on ? HAVEN_ACTIVE : HAVEN_STARTING;
         case HOLD_STARTED: return HAVEN_ACTIVE;
-        case HOLD_STOPPING:
+        case HOLD_STOPPING: return t->frozen ? HAVEN_AWAY : HAVEN_LEAVING;
         case HOLD_STUCK:
         case HOLD_FAILED: return HAVEN_LEAVING;
         case HOLD_NONE:

@@ -105,14 +105,19 @@ bool core_runs_any(const struct core *core, int group)
         return any_runs(core->runs, core->config->group[group].id);
 }
 
-/* Stops the group, after killing any processes that a killed `haven run` has left behind. */
-static void stop_now(struct core *core, int group)
+/* Kills any processes that a killed `haven run` has left behind. */
+static void kill_leftovers(const struct core *core, int group)
 {
         char path[CGROUP_PATH];
 
         runs_cgroup(core->inherited.ledger->cgroup_root, core->config->group[group].name, path);
         if (cgroup_populated(path))
                 resource_cgroup_kill(path);
+}
+
+static void stop_now(struct core *core, int group)
+{
+        kill_leftovers(core, group);
         engine_stop(core->engine, group);
 }
 
@@ -158,4 +163,18 @@ void core_runs_stop(struct core *core, int group)
                 core, "group-waits", CODE_WAITING_FOR_PROGRAMS, g->name, 0,
                 "waiting for the programs started by 'haven run' to exit before the group stops; the programs have been notified");
         uv_timer_start(&r->timer, on_look, LOOK_EACH_MS, LOOK_EACH_MS);
+}
+
+void core_runs_freeze(struct core *core, int group, struct epoch epoch)
+{
+        if (must_wait(core, core->config->group[group].id)) {
+                core_event(core, &(struct cluster_event){
+                                         .kind = CLUSTER_EV_FROZEN,
+                                         .group = (uint8_t)group,
+                                         .epoch = epoch,
+                                         .text = "programs started by 'haven run' must exit first"});
+                return;
+        }
+        kill_leftovers(core, group);
+        engine_freeze(core->engine, group);
 }

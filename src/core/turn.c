@@ -16,6 +16,15 @@
 #include <assert.h>
 #include <string.h>
 
+/* Returns the value for `core_freezes` in shared memory. */
+static bool freezes_behind_gate(const struct core *core)
+{
+        for (uint8_t g = 0; g < core->settings->group_count; g++)
+                if (core->settings->group[g].freeze_timeout.us)
+                        return core->config->gate != GATE_WISH_OFF && !core->gate_text[0];
+        return false;
+}
+
 static void ledger_write(struct core *core)
 {
         const struct cluster_promise *p = cluster_promise(core->brain);
@@ -26,6 +35,7 @@ static void ledger_write(struct core *core)
         l->leading = p->leading;
         l->heard = p->heard;
         l->abreast = p->abreast;
+        atomic_store(&l->core_freezes, freezes_behind_gate(core));
         for (uint8_t i = 0; i < p->tenure_count; i++) {
                 const struct cluster_tenure *t = &p->tenure[i];
                 struct ledger_group *g = ledger_group(l, t->group);
@@ -51,9 +61,11 @@ static void lease_pass_on(struct core *core)
         if (end.us == before.us)
                 return;
         bool ended = instant_reached(instant_now(), before);
-        for (size_t i = 0; ended && i < core->config->group_count; i++)
-                if (ledger_state(&ledger_group(l, core->config->group[i].id)->state) == LEDGER_RELEASING)
+        for (size_t i = 0; ended && i < core->config->group_count; i++) {
+                enum ledger_hold state = ledger_state(&ledger_group(l, core->config->group[i].id)->state);
+                if (state == LEDGER_RELEASING || state == LEDGER_FROZEN)
                         engine_lapse(core->engine, (int)i);
+        }
         inheritance_renew(&core->inherited, end);
         takeover_lease(core->takeover, end);
         engine_lease(core->engine, end);
@@ -104,6 +116,9 @@ static void ledger_read(struct core *core, struct cluster_promise *ret_promise)
                 if (g->group == 0)
                         continue;
                 struct cluster_tenure *t = &p->tenure[p->tenure_count++];
+                if (ledger_state(&g->state) ==
+                    LEDGER_FROZEN) /* Only the haven-core that froze it can resume it. */
+                        ledger_group_release_begin(g);
                 bool gone = !group_named(core, g->group) && let_go(core, i);
                 bool releasing = ledger_state(&g->state) == LEDGER_RELEASING;
                 t->group = g->group;

@@ -240,6 +240,23 @@ static void put_migrations(struct writer *w, const struct message *m)
         part_end(w, content);
 }
 
+static void put_frozen(struct writer *w, const struct message *m)
+{
+        const struct hold *h = m->hold, *end = m->hold + m->hold_count;
+
+        while (h < end && h->freeze == FREEZE_NONE)
+                h++;
+        if (h == end)
+                return;
+        uint8_t *content = field_begin(w, SECTION_FROZEN);
+        for (; h < end; h++)
+                if (h->freeze != FREEZE_NONE) {
+                        put_u32(w, h->group);
+                        put_u8(w, (uint8_t)h->freeze);
+                }
+        part_end(w, content);
+}
+
 static void put_document(struct writer *w, const struct message *m)
 {
         if (!m->has_document)
@@ -358,6 +375,7 @@ int packet_encode(const struct message *m, uint8_t *body, size_t size)
         put_pace(&w, &m->pace);
         put_lock(&w, m->lock);
         put_migrations(&w, m);
+        put_frozen(&w, m);
         return w.failed ? -EMSGSIZE : (int)(w.at - body);
 }
 
@@ -531,6 +549,17 @@ static void get_migrations(struct reader *r, struct message *m, bool *good)
         }
 }
 
+static void get_frozen(struct reader *r, struct message *m, bool *good)
+{
+        while (*good && !r->failed && reader_left(r) > 0) {
+                struct hold *h = find_hold(m, get_u32(r));
+                uint8_t phase = get_u8(r);
+                *good = h && !h->freeze && phase != FREEZE_NONE && phase < FREEZE_PHASES;
+                if (*good)
+                        h->freeze = phase;
+        }
+}
+
 static void get_copies(struct reader *r, struct message *m, bool *good)
 {
         while (*good && !r->failed && reader_left(r) > 0) {
@@ -608,6 +637,7 @@ static enum packet_refusal get_section(uint8_t tag, struct reader *r, struct mes
         case SECTION_PACE: get_pace(r, &m->pace, &good); break;
         case SECTION_LOCK: get_lock(r, m, &good); break;
         case SECTION_MIGRATIONS: get_migrations(r, m, &good); break;
+        case SECTION_FROZEN: get_frozen(r, m, &good); break;
         case SECTION_POST:
         case SECTION_SIZE_TEST: return PACKET_ACCEPTED;
         case SECTION_DOCUMENT:

@@ -40,6 +40,7 @@ enum section {
         SECTION_PACE,
         SECTION_SIZE_TEST, /* size_test.h; not part of the message */
         SECTION_MIGRATIONS, /* after SECTION_HOLDS; per group in a live migration: group u32, phase u8, epoch */
+        SECTION_FROZEN,     /* after SECTION_HOLDS; per frozen or yielded group: group u32, phase u8 */
         SECTIONS,
 };
 

@@ -164,13 +164,14 @@ bool ledger_group_hold(struct ledger *l, struct ledger_group *g, struct epoch ep
 
         if (!epoch_newer(epoch, ledger_group_sealed(g)))
                 return false;
+        bool same_epoch = g->epoch_term == epoch.term && g->epoch_n == epoch.n;
         if (state == LEDGER_HELD)
-                return g->epoch_term == epoch.term && g->epoch_n == epoch.n;
-        if (state != LEDGER_FREE)
+                return same_epoch;
+        if (state != LEDGER_FREE && !(state == LEDGER_FROZEN && same_epoch))
                 return false;
         g->epoch_term = epoch.term;
         g->epoch_n = epoch.n;
-        if (!change(&g->state, LEDGER_FREE, LEDGER_HELD))
+        if (!change(&g->state, state, LEDGER_HELD))
                 return false;
         wake_supervisor(l);
         return true;
@@ -195,9 +196,15 @@ struct epoch ledger_group_sealed(struct ledger_group *g)
         return sealed;
 }
 
+void ledger_group_freeze(struct ledger_group *g)
+{
+        (void)change(&g->state, LEDGER_HELD, LEDGER_FROZEN);
+}
+
 bool ledger_group_release_begin(struct ledger_group *g)
 {
-        if (!change(&g->state, LEDGER_HELD, LEDGER_RELEASING))
+        if (!change(&g->state, LEDGER_HELD, LEDGER_RELEASING) &&
+            !change(&g->state, LEDGER_FROZEN, LEDGER_RELEASING))
                 return false;
         ledger_group_seal(g, (struct epoch){g->epoch_term, g->epoch_n});
         return true;

@@ -37,9 +37,11 @@
  *   FREE -> HELD        by haven-core
  *   HELD -> RELEASING   by the process that begins the release
  *   RELEASING -> FREE   when the resource is gone
+ *   HELD <-> FROZEN     by haven-core, for groups only (rule 40); since version 8
+ *   FROZEN -> RELEASING by the process that begins the release
  *
  * An entry never returns from RELEASING to HELD. */
-enum ledger_hold { LEDGER_FREE, LEDGER_HELD, LEDGER_RELEASING };
+enum ledger_hold { LEDGER_FREE, LEDGER_HELD, LEDGER_RELEASING, LEDGER_FROZEN };
 
 struct ledger_address {
         _Atomic uint32_t state; /* enum ledger_hold */
@@ -123,6 +125,9 @@ struct ledger {
          * detached (rule 39). */
         bool can_detach;       /* the supervisor understands SAY_DETACHED */
         bool watchdog_disarms; /* the armed watchdog can be switched off */
+        /* Set by haven-core if it can freeze a group, and the eBPF lease filter blocks the addresses. After a
+         * pause of the machine, the supervisor then gives haven-core a moment to do so. */
+        _Atomic bool core_freezes;
 };
 
 /* Creates the ledger in a sealed memfd. Called by the supervisor. The descriptor is close-on-exec, and the
@@ -166,11 +171,13 @@ static inline enum ledger_hold ledger_state(_Atomic uint32_t *state)
 struct ledger_group *ledger_group(struct ledger *l, uint32_t group);
 /* Returns the replication state that belongs to the entry. */
 struct ledger_copies *ledger_group_copies(struct ledger *l, const struct ledger_group *g);
-/* Changes the entry from FREE to HELD in this epoch, and wakes the supervisor. Must be called before any
+/* Changes the entry from FREE or FROZEN to HELD in this epoch, and wakes the supervisor. Call it before any
  * exclusive resource is started. Also returns true if the group is already held in this epoch. Returns false
  * if the group is being released or is held in another epoch, or if the epoch is sealed. */
 bool ledger_group_hold(struct ledger *l, struct ledger_group *g, struct epoch epoch);
-/* Changes the entry from HELD to RELEASING, and seals its epoch. Returns false if the entry was not HELD,
+/* Changes the entry from HELD to FROZEN. The epoch stays usable. */
+void ledger_group_freeze(struct ledger_group *g);
+/* Changes the entry from HELD or FROZEN to RELEASING, and seals its epoch. Returns false in any other state,
  * which means that the release has already begun or is unnecessary. */
 bool ledger_group_release_begin(struct ledger_group *g);
 /* Changes the entry from RELEASING to FREE, after all resources of the group have stopped. Returns false if

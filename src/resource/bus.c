@@ -560,7 +560,8 @@ static int on_reply(sd_bus_message *m, void *user, sd_bus_error *ret_error)
                 u->events->on_order_failed(u->user, u->order, error, text);
                 return 0;
         }
-        if (u->order != BUS_KILL && u->b->lib.sd_bus_message_read(m, "o", &text) < 0)
+        if ((u->order == BUS_START || u->order == BUS_STOP) &&
+            u->b->lib.sd_bus_message_read(m, "o", &text) < 0)
                 text = "";
         u->events->on_taken(u->user, u->order, text);
         return 0;
@@ -627,6 +628,10 @@ int bus_order(struct bus_unit *u, enum bus_order order)
                 r = b->lib.sd_bus_call_method_async(b->bus, &u->call, MANAGER, MANAGER_PATH, MANAGER_METHODS,
                                                     "KillUnit", on_reply, u, "ssi", u->name, "all",
                                                     (int32_t)SIGKILL);
+        else if (order == BUS_FREEZE || order == BUS_THAW)
+                r = b->lib.sd_bus_call_method_async(b->bus, &u->call, MANAGER, MANAGER_PATH, MANAGER_METHODS,
+                                                    order == BUS_FREEZE ? "FreezeUnit" : "ThawUnit", on_reply,
+                                                    u, "s", u->name);
         else
                 r = b->lib.sd_bus_call_method_async(b->bus, &u->call, MANAGER, MANAGER_PATH, MANAGER_METHODS,
                                                     order == BUS_START ? "StartUnit" : "StopUnit", on_reply,

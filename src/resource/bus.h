@@ -23,7 +23,9 @@ struct unit_command;
 enum bus_order {
         BUS_START,
         BUS_STOP,
-        BUS_KILL, /* Send SIGKILL to all processes of the unit. */
+        BUS_KILL,   /* Send SIGKILL to all processes of the unit. */
+        BUS_FREEZE, /* systemd replies when all processes of the unit are frozen. */
+        BUS_THAW,
 };
 
 /* A snapshot of the state of a unit. */
@@ -42,7 +44,7 @@ enum bus_error {
 struct bus_unit_events {
         void (*on_state)(void *user, const struct bus_unit_state *state);
         /* systemd has accepted the command. `job` is the object path of the queued job, or "" for
-         * BUS_KILL. */
+         * a command that needs no job. */
         void (*on_taken)(void *user, enum bus_order order, const char *job);
         /* A property of the unit has changed. Call bus_look() to get the new state. */
         void (*on_changed)(void *user);

@@ -123,6 +123,21 @@ int resource_cgroup_kill(const char *path)
         return error;
 }
 
+int resource_cgroup_freeze(const char *path, bool frozen)
+{
+        char file[CGROUP_PATH + 32];
+
+        if (!path[0])
+                return -ENOTSUP;
+        snprintf(file, sizeof(file), "%s/cgroup.freeze", path);
+        int fd = open(file, O_WRONLY | O_CLOEXEC);
+        if (fd == -1)
+                return -errno;
+        int error = write(fd, frozen ? "1" : "0", 1) == -1 ? -errno : 0;
+        close(fd);
+        return error;
+}
+
 struct resource_cgroup_await {
         int fd;
         struct loop_watch *watch;

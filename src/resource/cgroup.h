@@ -28,6 +28,9 @@ void resource_cgroup_remove(const char *path);
 bool resource_cgroup_contains(const char *path, pid_t pid);
 /* Sends SIGKILL to all processes in the cgroup and its descendants. Returns 0 or a negative errno. */
 int resource_cgroup_kill(const char *path);
+/* Freezes or thaws all processes in the cgroup. A process that is inside the kernel is frozen before it returns
+ * to user space. Returns 0, -ENOTSUP if cgroups are unavailable, or another negative errno. */
+int resource_cgroup_freeze(const char *path, bool frozen);
 
 /* Waits asynchronously until a cgroup is empty. resource_cgroup_await_new() never calls `on_empty` before it
  * returns, and returns NULL if the cgroup cannot be monitored. */

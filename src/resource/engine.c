@@ -156,6 +156,11 @@ void engine_lease(struct engine *e, instant lease_end)
                 group_run_lease(e->group[i]);
 }
 
+void engine_freeze(struct engine *e, int group)
+{
+        group_run_freeze(group_at(e, group));
+}
+
 void engine_lapse(struct engine *e, int group)
 {
         group_run_lapse(group_at(e, group));
@@ -435,9 +440,10 @@ struct engine_resource_view engine_resource(const struct engine *e, int group, s
         return (struct engine_resource_view){
                 .name = r->config.name,
                 .kind = r->kind->name,
-                .state = r->stray ? "started"
-                         : shown  ? shown
-                                  : resource_state_name(r->state),
+                .state = r->stray                        ? "started"
+                         : r->freezer == RESOURCE_FROZEN ? "frozen"
+                         : shown                         ? shown
+                                                         : resource_state_name(r->state),
                 .stray = group_run_is_stray(g, r),
                 .text = config && !resource_is(r, config)
                                 ? "this resource was changed by a reload that has not taken effect yet"

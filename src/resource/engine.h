@@ -49,8 +49,10 @@ enum engine_report_kind {
         /* For the event log only: a resource has failed or did not start at the first attempt. `text`
          * describes the failure and what haven does about it. */
         ENGINE_BROKEN,
-        ENGINE_RESTARTED, /* For the event log only: a restart in place has succeeded. */
-        ENGINE_MIGRATED,  /* The step of engine_migrate() has succeeded. */
+        ENGINE_RESTARTED,  /* For the event log only: a restart in place has succeeded. */
+        ENGINE_FROZEN,     /* engine_freeze() has succeeded. */
+        ENGINE_NOT_FROZEN, /* The group cannot be frozen or cannot be resumed, and must be stopped. */
+        ENGINE_MIGRATED,   /* The step of engine_migrate() has succeeded. */
         /* The migration step has failed; on the source, the resource is still running. */
         ENGINE_NOT_MIGRATED,
         /* A live migration has failed on the source node, and the resource might no longer be running there.
@@ -166,6 +168,9 @@ void engine_lease(struct engine *e, instant lease_end);
  * the group. The group's addresses are then kept blocked in the eBPF lease filter. Call this function before
  * the next engine_lease(); otherwise the new lease would unblock those addresses. */
 void engine_lapse(struct engine *e, int group);
+/* Removes the addresses of a started group and freezes its processes. Reports ENGINE_FROZEN or
+ * ENGINE_NOT_FROZEN. engine_start() with the same epoch resumes the group. */
+void engine_freeze(struct engine *e, int group);
 /* Reports that a health check (src/monitor) of the running group has failed. The engine restarts the group in
  * place, or reports ENGINE_FAILED if no restart is allowed. */
 void engine_check_failed(struct engine *e, int group, const char *text);

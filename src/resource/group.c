@@ -15,8 +15,9 @@
 #define POLL       span_ms(50)
 #define LEASE_ENDS span_ms(50)
 
-static const char *const state_name[] = {"idle",   "probing", "looking",  "starting", "up",         "mending",
-                                         "paused", "undoing", "stopping", "broken",   "stop failed"};
+static const char *const state_name[] = {"idle",        "probing",  "looking", "starting", "up",
+                                         "mending",     "paused",   "undoing", "stopping", "broken",
+                                         "stop failed", "freezing", "frozen"};
 
 void group_set_state(struct group_run *g, enum group_state state)
 {
@@ -276,7 +277,7 @@ static bool step_starting(struct group_run *g)
         }
         for (size_t i = 0; i < g->count; i++) {
                 struct resource *r = g->resource[i];
-                if (!wanted(g, r) || r->state == RESOURCE_STARTED)
+                if (!wanted(g, r) || (r->state == RESOURCE_STARTED && r->freezer == RESOURCE_THAWED))
                         continue;
                 if (r->state == RESOURCE_STARTING || waits_for_others(g, r))
                         return false;
@@ -407,6 +408,8 @@ static bool step_once(struct group_run *g)
         case GROUP_MENDING: return step_mending(g);
         case GROUP_UNDOING: return step_undoing(g);
         case GROUP_STOPPING: return step_stopping(g);
+        case GROUP_FREEZING: return group_step_freezing(g);
+        case GROUP_FROZEN:
         case GROUP_IDLE:
         case GROUP_UP:
         case GROUP_PAUSED:
@@ -504,6 +507,8 @@ static void on_broken(struct group_run *g, struct resource *r, bool hopeless)
         switch (g->state) {
         case GROUP_STARTING:
         case GROUP_UP: mend(g, i, hopeless); break;
+        case GROUP_FREEZING:
+        case GROUP_FROZEN: group_freeze_failed(g, g->why); break;
         case GROUP_MENDING:
         case GROUP_PAUSED: /* A further failure becomes part of the same recovery. */
                 if (i < g->mend_from)
@@ -539,6 +544,8 @@ static void on_ended(struct group_run *g)
         case GROUP_LOOKING:
         case GROUP_STARTING:
         case GROUP_MENDING:
+        case GROUP_FREEZING:
+        case GROUP_FROZEN:
         case GROUP_PAUSED:
                 g->ended = true;
                 group_set_state(g, GROUP_BROKEN);

@@ -2,6 +2,7 @@
  *
  *   group.c              the steps of starting and stopping, and failure handling
  *   group_each.c         operations that apply to every resource, and queries
+ *   group_freeze.c       freezing a group instead of stopping it
  *   group_host.c         resources that run in another resource (runs-in)
  *   group_life.c         creating and freeing a group
  *   group_maintenance.c  which resources are in maintenance
@@ -28,6 +29,8 @@ enum group_state {
         GROUP_STOPPING,    /* Stopping all resources on command. */
         GROUP_BROKEN,      /* Recovery has failed; the other resources run until the group is stopped. */
         GROUP_STOP_FAILED, /* A resource cannot be stopped. */
+        GROUP_FREEZING,
+        GROUP_FROZEN, /* Waiting to be resumed or stopped. */
 };
 
 /* A resource that a reload stops. */
@@ -160,6 +163,11 @@ void group_end_reloading(struct group_run *g);
 bool group_host_step(struct group_run *g, struct resource *r, bool *ret_more);
 /* Returns true if the failed stop of `r` is not final, because its host has failed and is stopped next. */
 bool group_host_takes_over_stop(const struct group_run *g, const struct resource *r);
+
+/* Defined in group_freeze.c. */
+bool group_step_freezing(struct group_run *g);
+/* Reports that a group that is frozen or is being frozen must be stopped. */
+void group_freeze_failed(struct group_run *g, const char *why);
 
 /* Defined in group_maintenance.c. */
 /* Returns true if the whole group is in maintenance on this node. */

@@ -22,6 +22,8 @@ void group_run_start(struct group_run *g, struct engine_epoch epoch, enum engine
                         g->restart_count = 0;
                 g->ended = false;
                 __attribute__((fallthrough));
+        case GROUP_FREEZING:
+        case GROUP_FROZEN:
         case GROUP_UP:
                 g->whole = false;
                 group_set_state(g, GROUP_STARTING);

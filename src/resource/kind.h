@@ -57,6 +57,9 @@ enum resource_event {
         RESOURCE_EV_COPY, /* haven-data has reported the state of its copy; the event has no text. */
 };
 
+/* Whether the processes of a started resource are frozen. Every change of the resource's state resets this. */
+enum resource_freezer { RESOURCE_THAWED, RESOURCE_FREEZING, RESOURCE_FROZEN };
+
 struct resource;
 struct bus;
 struct problem_sink;
@@ -97,6 +100,9 @@ struct kind {
         /* Stops the resource from any state, even during start() or look(), or if the state is unknown.
          * Reports RESOURCE_EV_STOPPED or RESOURCE_EV_STOP_FAILED, possibly before returning. */
         void (*stop)(struct resource *r);
+        /* Freezes the processes of the started resource, and calls resource_freeze_ended(), possibly before
+         * returning. start() and stop() thaw the processes. NULL unless the type has FREEZE_BY_CGROUP. */
+        void (*freeze)(struct resource *r);
         /* Probes whether the resource is running. Reports RESOURCE_EV_PRESENT, RESOURCE_EV_ABSENT or
          * RESOURCE_EV_UNCLEAR, possibly before returning. */
         void (*look)(struct resource *r);
@@ -150,6 +156,7 @@ struct resource {
         struct config_resource config; /* A private copy, which remains valid across reloads. */
         char group[NAME_SIZE];
         enum resource_state state;
+        enum resource_freezer freezer;
         struct engine_epoch epoch;
         bool probe;
         bool unfit;             /* RESOURCE_EV_UNFIT was reported, and no RESOURCE_EV_FIT since. */
@@ -222,6 +229,8 @@ void resource_look(struct resource *r, bool on_standby);
  * resource accordingly. The resource types call this function to deliver the results of their operations. */
 void resource_say(struct resource *r, enum resource_event event, const char *format, ...)
         __attribute__((format(printf, 3, 4)));
+/* Reports the result of the `freeze` operation to the resource's group. `error` is NULL after a success. */
+void resource_freeze_ended(struct resource *r, const char *error);
 /* Sets the timeout of the current operation, after which the `expired` operation is called. A zero span
  * cancels the timeout. */
 void resource_timer(struct resource *r, span in);

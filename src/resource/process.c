@@ -55,6 +55,7 @@ struct process {
         struct resource_cgroup_await *emptied;
         struct loop_timer *remind; /* Repeats the stop signal. */
         span pause;                /* The delay before the next repetition. */
+        bool frozen;               /* freeze() has succeeded, so the next start only thaws the process. */
         bool killed;               /* This stop has escalated to SIGKILL. */
         bool kill_denied;          /* The last attempt to kill the command was not permitted. */
         struct prerequisites *prerequisites;
@@ -102,6 +103,7 @@ static void forget(struct process *p)
                 close(p->pidfd);
         p->pidfd = -1;
         p->pid = 0;
+        p->frozen = false;
 }
 
 static void done(struct resource *r)
@@ -443,12 +445,38 @@ static void prepare(struct resource *r)
                 (void)seek(of(r)); /* After an error, start() tries again. */
 }
 
+static void freeze(struct resource *r)
+{
+        int error = resource_cgroup_freeze(of(r)->cgroup, true);
+
+        of(r)->frozen = !error;
+        resource_freeze_ended(r, error == -ENOTSUP ? "cgroup version 2 is not available"
+                                 : error           ? strerror(-error)
+                                                   : NULL);
+}
+
+static void resume(struct process *p)
+{
+        int error = resource_cgroup_freeze(p->cgroup, false);
+
+        p->frozen = false;
+        if (error)
+                resource_say(&p->r, RESOURCE_EV_START_FAILED, "cannot thaw the process: %s",
+                             strerror(-error));
+        else
+                resource_say(&p->r, RESOURCE_EV_STARTED, "pid %d", p->pid);
+}
+
 /* Starts the process once its program has been found. The result of an early check is used for only one
  * start. */
 static void start(struct resource *r)
 {
         struct process *p = of(r);
 
+        if (p->frozen) {
+                resume(p);
+                return;
+        }
         if (!was_just_found(p)) {
                 seek_to_start(p);
                 return;
@@ -583,6 +611,9 @@ static void stop(struct resource *r)
                 return;
         }
         ask_to_end(p);
+        /* An earlier haven-core may have frozen the process too. If thawing fails, the stop timeout ends with
+         * SIGKILL, which also works on a frozen process. */
+        (void)resource_cgroup_freeze(p->cgroup, false);
 }
 
 static bool expired(struct resource *r)
@@ -637,6 +668,7 @@ const struct kind kind_process = {
         .start = start,
         .prepare = prepare,
         .stop = stop,
+        .freeze = freeze,
         .look = look,
         .expired = expired,
         .readiness = readiness,

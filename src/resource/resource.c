@@ -243,6 +243,7 @@ void resource_set_seen(struct resource *r, bool seen)
 static void enter(struct resource *r, enum resource_state state, span limit)
 {
         r->state = state;
+        r->freezer = RESOURCE_THAWED;
         r->stray = r->unclear = false;
         r->host_is_stopped &= state == RESOURCE_STOPPING;
         r->text[0] = '\0';

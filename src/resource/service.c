@@ -53,6 +53,12 @@ struct service {
          * -1. */
         int keeps;
         bool meddled; /* A job that haven did not request has finished since the unit was last up. */
+        bool running; /* At the last query, the unit was a service with a running process. */
+        /* The unit must be thawed before it can be stopped. A new haven-core assumes this, because its
+         * predecessor may have frozen the unit. */
+        bool may_be_frozen;
+        bool freezing; /* systemd has not answered BUS_FREEZE yet. */
+        bool frozen;   /* The next start only thaws the unit. */
         struct readiness readiness;
         struct unit_command command; /* The unit's command, as systemd last reported it. */
         struct prerequisites *prerequisites;
@@ -108,6 +114,7 @@ static int order(struct service *s, enum bus_order what)
 {
         s->order = what;
         s->ordered = true;
+        s->freezing = false; /* bus_order() discards an outstanding reply. */
         s->taken = false;
         s->job[0] = '\0';
         return bus_order(s->unit, what);
@@ -175,10 +182,45 @@ static void start(struct resource *r)
         struct service *s = of(r);
 
         begin(s);
-        int error = order(s, BUS_START);
+        int error = order(s, s->frozen ? BUS_THAW : BUS_START);
+        s->frozen = false;
         if (error && error != -EAGAIN)
                 resource_say(r, error == -ENXIO ? RESOURCE_EV_START_REFUSED : RESOURCE_EV_START_FAILED, "%s",
                              bus_trouble(r->world->bus));
+}
+
+/* Freezing would have no effect on a unit without a running process, such as a target or a one-shot service,
+ * so such a unit must be stopped. */
+static void freeze(struct resource *r)
+{
+        struct service *s = of(r);
+
+        if (!s->running)
+                resource_freeze_ended(r, "the unit has no running process");
+        else if (order(s, BUS_FREEZE) < 0)
+                resource_freeze_ended(r, bus_trouble(r->world->bus));
+        else
+                s->freezing = s->may_be_frozen = true;
+}
+
+/* Handles the reply to BUS_FREEZE or BUS_THAW. `error` is NULL after a success. */
+static void on_freezer_reply(struct service *s, enum bus_order what, const char *error)
+{
+        struct resource *r = &s->r;
+
+        s->freezing = false;
+        s->taken = true;
+        s->may_be_frozen = what == BUS_FREEZE || error;
+        if (r->state == RESOURCE_STOPPING) {
+                order(s, what == BUS_FREEZE ? BUS_THAW : BUS_STOP);
+        } else if (what == BUS_FREEZE) {
+                s->frozen = !error;
+                resource_freeze_ended(r, error);
+        } else if (error) {
+                resource_say(r, RESOURCE_EV_START_FAILED, "cannot thaw %s: %s", r->config.unit, error);
+        } else {
+                look_now(s);
+        }
 }
 
 /* Queries the unit before stopping it, because a unit that is down or does not exist needs no stop
@@ -189,6 +231,7 @@ static void stop(struct resource *r)
 
         begin(s);
         let_go(s);
+        s->frozen = false;
         if (bus_look(s->unit) == -ENXIO)
                 resource_say(r, RESOURCE_EV_STOPPED, "%s", bus_trouble(r->world->bus));
         else
@@ -230,8 +273,11 @@ static void judge_stop(struct service *s, const struct bus_unit_state *state)
                              s->ordered && s->order == BUS_KILL
                                      ? "had to be killed, because it did not stop normally"
                                      : "");
+        else if (
+                s->freezing) /* Some versions of systemd abort if a unit is thawed while it is being frozen. */
+                return;
         else if (!s->ordered)
-                order(s, BUS_STOP);
+                order(s, s->may_be_frozen ? BUS_THAW : BUS_STOP);
         else if (s->order == BUS_STOP && s->taken && !state->job[0] && is_up(state))
                 resource_say(r, RESOURCE_EV_STOP_FAILED, "%s is still %s after it was stopped: %s",
                              r->config.unit, state->active,
@@ -302,6 +348,8 @@ static void on_state(void *user, const struct bus_unit_state *state)
         struct service *s = user;
         struct resource *r = &s->r;
 
+        s->running = !strcmp(state->sub, "running");
+        s->may_be_frozen = s->may_be_frozen && !is_down(state);
         switch (r->state) {
         case RESOURCE_STARTING: judge_start(s, state); break;
         case RESOURCE_STARTED: judge_started(s, state); break;
@@ -328,7 +376,10 @@ static void on_taken(void *user, enum bus_order what, const char *job)
 {
         struct service *s = user;
 
-        (void)what;
+        if (what == BUS_FREEZE || what == BUS_THAW) {
+                on_freezer_reply(s, what, NULL);
+                return;
+        }
         s->taken = true;
         text_copy(s->job, sizeof(s->job), job);
         loop_timer_set(s->again, LOOK_ANEW);
@@ -338,7 +389,9 @@ static void on_order_failed(void *user, enum bus_order what, enum bus_error erro
 {
         struct service *s = user;
 
-        if (error == BUS_AWAY) {
+        if (what == BUS_FREEZE || (what == BUS_THAW && error != BUS_AWAY)) {
+                on_freezer_reply(s, what, text);
+        } else if (error == BUS_AWAY) {
                 loop_timer_set(s->again, ASK_ANEW);
         } else if (what == BUS_START) {
                 resource_say(&s->r, error == BUS_NEVER ? RESOURCE_EV_START_REFUSED : RESOURCE_EV_START_FAILED,
@@ -467,6 +520,16 @@ static void readiness(struct resource *r, const struct problem_sink *to)
         check_command(of(r), to);
 }
 
+static void on_reconnected(void *user)
+{
+        struct service *s = user;
+
+        if (s->freezing)
+                on_freezer_reply(s, BUS_FREEZE, "the connection to systemd was lost");
+        else
+                go_on(s);
+}
+
 static const struct bus_unit_events events = {
         .on_load_state = on_load_state,
         .on_load_failed = on_load_failed,
@@ -474,7 +537,7 @@ static const struct bus_unit_events events = {
         .on_taken = on_taken,
         .on_changed = on_changed,
         .on_job = on_job,
-        .on_again = go_on,
+        .on_again = on_reconnected,
         .on_look_failed = on_look_failed,
         .on_order_failed = on_order_failed,
 };
@@ -554,6 +617,7 @@ static int init(struct resource *r)
         struct service *s = of(r);
 
         s->keeps = -1;
+        s->may_be_frozen = true;
         s->readiness = (struct readiness){.what = "the systemd unit", .interval = QUERY_EVERY};
         if (!world->bus)
                 world->bus = bus_new(world->setup.loop);
@@ -579,6 +643,7 @@ const struct kind kind_service = {
         .done = done,
         .start = start,
         .stop = stop,
+        .freeze = freeze,
         .look = look,
         .expired = expired,
         .readiness = readiness,

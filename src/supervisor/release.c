@@ -26,6 +26,8 @@
 /* How long the restart of haven-core waits for killed processes that do not exit, for example because they
  * are in uninterruptible sleep. */
 #define CLEAR_PATIENCE span_s(1)
+/* The most time that haven-core gets to freeze the groups after a pause of the machine. */
+#define PAUSE_GRACE span_ms(100)
 
 /* Removes the addresses that are being released from the kernel, and with `all` also those that are still
  * held. Adds the number of removed addresses to *removed. Returns the number that could not be removed. */
@@ -78,10 +80,11 @@ static bool cgroup_used(const struct supervisor *s)
         return s->ledger->cgroup_root[0] != '\0' && cgroup_populated(s->ledger->cgroup_root);
 }
 
-/* Returns whether a group is being released while the cgroup still has processes. */
+/* Returns whether a group is frozen or being released while the cgroup still has processes. */
 static bool release_unfinished(const struct supervisor *s)
 {
-        return groups_in(s->ledger, LEDGER_RELEASING) > 0 && cgroup_used(s);
+        return groups_in(s->ledger, LEDGER_RELEASING) + groups_in(s->ledger, LEDGER_FROZEN) > 0 &&
+               cgroup_used(s);
 }
 
 bool release_wanted(const struct supervisor *s)
@@ -116,7 +119,7 @@ static bool release_abandoned(struct supervisor *s, instant now)
 void release_everything(struct supervisor *s, const char *why)
 {
         struct ledger *l = s->ledger;
-        unsigned groups = groups_in(l, LEDGER_HELD) + groups_in(l, LEDGER_RELEASING), removed = 0;
+        unsigned groups = GROUPS_MAX - groups_in(l, LEDGER_FREE), removed = 0;
         pid_t core = s->core;
 
         /* Kill haven-core first. If it resumed later, it could complete an action that it had begun before it
@@ -141,6 +144,31 @@ void release_everything(struct supervisor *s, const char *why)
                         l->cgroup_root, strerror(-error));
 }
 
+static bool holds_data(struct ledger *l)
+{
+        for (size_t i = 0; i < GROUPS_MAX; i++)
+                if (l->group_data[i] && ledger_state(&l->group[i].state) == LEDGER_HELD)
+                        return true;
+        return false;
+}
+
+/* Returns when haven-core must have begun to release or freeze the groups. If the supervisor itself wakes up
+ * late, the whole machine was probably paused, and haven-core has had no chance to act. The deadline is then
+ * extended once, by no more than the supervisor's own delay (rule 40). */
+static instant release_due(struct supervisor *s, instant lease_end, instant now)
+{
+        instant due = instant_add(lease_end, LEASE_OVERDUE);
+
+        if (!instant_reached(now, due) || !s->core || !atomic_load(&s->ledger->core_freezes) ||
+            holds_data(s->ledger))
+                return due;
+        if (s->excused_due.us != due.us) {
+                s->excused_due = due;
+                s->excused_until = instant_add(now, span_min(span_between(due, now), PAUSE_GRACE));
+        }
+        return s->excused_until;
+}
+
 void release_watch(struct supervisor *s, instant now)
 {
         struct ledger *l = s->ledger;
@@ -151,7 +179,7 @@ void release_watch(struct supervisor *s, instant now)
         s->lease_due = INSTANT_NEVER;
         if (!release_wanted(s))
                 return;
-        instant lease_end = ledger_lease_end(l), due = instant_add(lease_end, LEASE_OVERDUE);
+        instant lease_end = ledger_lease_end(l), due = release_due(s, lease_end, now);
         if (!instant_reached(now, due)) {
                 s->lease_due = due;
                 return;

@@ -53,9 +53,11 @@ struct supervisor {
         bool use_former;
         int former; /* previous havend executable during `haven restart`, or -1 */
 
-        instant lease_due;  /* next check of the lease; INSTANT_NEVER if nothing is held */
-        instant turn_seen;  /* haven-core's planned wakeup time, as last read */
-        instant turn_since; /* when that value was first read */
+        instant lease_due;     /* next check of the lease; INSTANT_NEVER if nothing is held */
+        instant turn_seen;     /* haven-core's planned wakeup time, as last read */
+        instant turn_since;    /* when that value was first read */
+        instant excused_due;   /* the last deadline for haven-core that was extended because of a pause */
+        instant excused_until; /* the extended deadline */
         /* After a forced release, all descendants are being killed. haven-core is not restarted until they
          * are gone or `clear_until` has passed. */
         bool clearing;

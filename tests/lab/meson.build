@@ -30,7 +30,7 @@ lab_files = ['services', 'ready_fencing', 'copies', 'gluster', 'gluster_options'
              'import', 'quickstart', 'full_disk', 'balance', 'databases_page', 'life', 'checks', 'web', 'farm', 'gate', 'links', 'messages', 'addresses',
              'apply', 'lab_itself', 'address_link', 'director', 'director_hooks', 'keys', 'members', 'upgrade', 'filesystem', 'shared_forms', 'fence', 'fence_plugins', 'unfence', 'locks', 'lock_cgroups', 'forms', 'groups', 'group_policies', 'migration', 'libvirt', 'maintenance', 'many', 'applications',
              'database_operations', 'database_guides', 'database_frozen', 'postgresql_history',
-             'serial', 'udp_kinds', 'pace', 'reload', 'resource_safety', 'shutdown', 'detach', 'nfsv3', 'not_yet', 'realserver', 'ready_directors', 'ready_addresses', 'ready_programs', 'check_users', 'vanished', 'journal', 'problems', 'containers', 'crashes',
+             'serial', 'udp_kinds', 'pace', 'reload', 'resource_safety', 'shutdown', 'detach', 'freeze', 'nfsv3', 'not_yet', 'realserver', 'ready_directors', 'ready_addresses', 'ready_programs', 'check_users', 'vanished', 'journal', 'problems', 'containers', 'crashes',
              'jobs', 'secrets', 'waiting', 'apply_outcomes', 'web_access', 'web_operations',
              'ready_arbiter', 'ready_storage', 'ready_links', 'ready_cluster', 'ready_verified', 'data_copy', 'postgresql_layout', 'slow_disks', 'replica_classes']
 lab_first = 100

@@ -75,6 +75,7 @@ static void random_holds(uint64_t *seed, struct message *m)
                                    .refused = coin(seed),
                                    .start_failed = coin(seed)};
                 h->sealed = coin(seed) ? h->epoch : (struct epoch){number(seed), number(seed)};
+                h->freeze = (enum freeze_phase)below(seed, FREEZE_PHASES);
                 h->migration = (enum migration_phase)below(seed, MIGRATION_PHASES);
                 if (h->migration != MIGRATION_NONE)
                         h->migration_epoch = (struct epoch){number(seed), number(seed)};
@@ -179,7 +180,8 @@ void sample_largest_message(struct message *ret_message)
                               .copy_count = DOCUMENT_GROUPS_MAX,
                               .has_document = true};
         for (uint32_t i = 0; i < DOCUMENT_GROUPS_MAX; i++) {
-                m->hold[i] = (struct hold){.group = i, .sealed = {1, 1}, .migration = MIGRATION_SENT};
+                m->hold[i] = (struct hold){
+                        .group = i, .sealed = {1, 1}, .migration = MIGRATION_SENT, .freeze = FREEZE_DONE};
                 m->copy[i] = (struct copy){.group = i, .asked = 1};
         }
         memcpy(m->lock, "@a-lock.with_the-longest.name-x", sizeof(m->lock));
@@ -190,7 +192,7 @@ static bool holds_equal(const struct hold *a, const struct hold *b)
 {
         return a->group == b->group && a->state == b->state && epoch_equal(a->epoch, b->epoch) &&
                epoch_equal(a->sealed, b->sealed) && a->unfit == b->unfit && a->refused == b->refused &&
-               a->start_failed == b->start_failed && a->migration == b->migration &&
+               a->start_failed == b->start_failed && a->freeze == b->freeze && a->migration == b->migration &&
                epoch_equal(a->migration_epoch, b->migration_epoch);
 }
 

@@ -201,6 +201,22 @@ static void a_migration_is_sent_as_recorded(void **state)
         assert_memory_equal(body, golden, n - 3 - 13);
 }
 
+static void frozen_groups_are_sent_as_recorded(void **state)
+{
+        uint8_t golden[PACKET_BODY_MAX];
+        size_t n = sample_golden(GOLDEN "/body-1-frozen.hex", golden, sizeof(golden));
+
+        sample_message(&message);
+        message.hold[0].freeze = FREEZE_DONE;
+        message.hold[1].freeze = FREEZE_YIELDED;
+        assert_int_equal(packet_encode(&message, body, sizeof(body)), n);
+        assert_memory_equal(body, golden, n);
+        assert_refused(packet_decode(golden, n, &back), PACKET_ACCEPTED);
+        assert_true(sample_messages_equal(&message, &back));
+        golden[n - 1] = FREEZE_PHASES;
+        assert_refused(packet_decode(golden, n, &back), PACKET_BAD_VALUE);
+}
+
 static void migration_phases_keep_their_numbers(void **state)
 {
         static const enum migration_phase phases[] = {
@@ -527,6 +543,7 @@ int main(void)
                 cmocka_unit_test(maintenance_commands_are_sent_as_recorded),
                 cmocka_unit_test(a_restarting_group_is_sent_as_recorded),
                 cmocka_unit_test(a_migration_is_sent_as_recorded),
+                cmocka_unit_test(frozen_groups_are_sent_as_recorded),
                 cmocka_unit_test(migration_phases_keep_their_numbers),
                 cmocka_unit_test(a_request_to_detach_is_flag_256),
                 cmocka_unit_test(a_penalty_is_said_where_there_is_one),

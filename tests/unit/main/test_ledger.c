@@ -211,6 +211,29 @@ static void two_processes_see_one_ledger(void **state)
         close(fd);
 }
 
+static void a_frozen_group_resumes_only_in_its_epoch(void **state)
+{
+        int fd;
+        struct ledger *l = fresh(&fd);
+        struct ledger_group *g = ledger_group(l, 1);
+        struct epoch epoch = {1, 2}, later = {1, 3};
+
+        assert_true(ledger_group_hold(l, g, epoch));
+        ledger_group_freeze(g);
+        assert_int_equal(ledger_state(&g->state), 3); /* the recorded value of LEDGER_FROZEN */
+        assert_false(ledger_holds(l));
+        assert_false(ledger_group_hold(l, g, later));
+        assert_true(ledger_group_hold(l, g, epoch));
+        assert_true(ledger_holds(l));
+        ledger_group_freeze(g);
+        assert_true(ledger_group_release_begin(g));
+        ledger_group_freeze(g);
+        assert_true(ledger_group_free(g));
+        assert_false(ledger_group_hold(l, g, epoch));
+        ledger_unmap(l);
+        close(fd);
+}
+
 static void version_8_has_its_flags_at_the_recorded_offsets(void **state)
 {
         int fd;
@@ -220,6 +243,8 @@ static void version_8_has_its_flags_at_the_recorded_offsets(void **state)
         assert_true(l->can_detach && !l->watchdog_disarms);
         assert_int_equal(pwrite(fd, "\0\1", 2, 35016), 2);
         assert_true(!l->can_detach && l->watchdog_disarms);
+        assert_int_equal(pwrite(fd, "\1", 1, 35018), 1);
+        assert_true(atomic_load(&l->core_freezes));
         ledger_unmap(l);
         close(fd);
 }
@@ -288,6 +313,7 @@ int main(void)
                 cmocka_unit_test(two_processes_see_one_ledger),
                 cmocka_unit_test(one_of_an_earlier_layout_goes_on),
                 cmocka_unit_test(version_8_has_its_flags_at_the_recorded_offsets),
+                cmocka_unit_test(a_frozen_group_resumes_only_in_its_epoch),
                 cmocka_unit_test(a_renewal_moves_the_supervisors_timer),
         };
 

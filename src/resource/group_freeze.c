@@ -1,0 +1,78 @@
+/* Freezes a running group (engine_freeze()). Addresses and load balancers are stopped, processes are frozen,
+ * and databases and mirrors keep running. An ordinary start resumes the group, and an ordinary stop ends it. */
+#include "resource/group_inside.h"
+
+#include "base/text.h"
+#include "config/freeze.h"
+
+void group_freeze_failed(struct group_run *g, const char *why)
+{
+        group_set_state(g, GROUP_BROKEN);
+        group_report(g, ENGINE_NOT_FROZEN, why);
+}
+
+static bool can_freeze(const struct resource *r)
+{
+        enum freeze_method method = config_freeze_method(r->config.kind);
+
+        /* An address is removed as soon as the lease has expired, so it may be stopped already. */
+        return method == FREEZE_BY_STOP || (method != FREEZE_IMPOSSIBLE && r->state == RESOURCE_STARTED);
+}
+
+void group_run_freeze(struct group_run *g)
+{
+        bool possible = g->state == GROUP_UP && !g->later;
+
+        for (size_t i = 0; i < g->count; i++)
+                possible = possible && can_freeze(g->resource[i]);
+        if (!possible) {
+                group_report(g, ENGINE_NOT_FROZEN, "some resources are not running");
+                return;
+        }
+        /* Block the addresses at once. Their stop then also leaves the clients' connections open. */
+        group_run_lapse(g);
+        group_set_state(g, GROUP_FREEZING);
+        group_step(g);
+}
+
+void resource_freeze_ended(struct resource *r, const char *error)
+{
+        struct group_run *g = r->user;
+
+        if (r->freezer != RESOURCE_FREEZING || g->state != GROUP_FREEZING)
+                return;
+        if (error) {
+                text_format(g->why, sizeof(g->why), "%s %s: %s", r->kind->name, r->config.name, error);
+                group_freeze_failed(g, g->why);
+                return;
+        }
+        r->freezer = RESOURCE_FROZEN;
+        group_step(g);
+}
+
+bool group_step_freezing(struct group_run *g)
+{
+        bool done = true;
+
+        for (size_t i = g->count; i-- > 0;) {
+                struct resource *r = g->resource[i];
+                if (!r->kind->freeze || r->freezer == RESOURCE_FROZEN)
+                        continue;
+                done = false;
+                if (r->freezer == RESOURCE_FREEZING)
+                        continue;
+                r->freezer = RESOURCE_FREEZING;
+                r->kind->freeze(r);
+                return true;
+        }
+        for (size_t i = g->count; i-- > 0;) {
+                struct resource *r = g->resource[i];
+                if (config_freeze_method(r->config.kind) == FREEZE_BY_STOP && group_must_stop(r, false))
+                        return group_stop_one(g, r);
+        }
+        if (done) {
+                group_set_state(g, GROUP_FROZEN);
+                group_report(g, ENGINE_FROZEN, "");
+        }
+        return done;
+}

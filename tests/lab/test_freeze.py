@@ -1,0 +1,273 @@
+"""Short disturbances: a group is frozen and resumed instead of being restarted (settings freeze-timeout and failover-delay)."""
+import contextlib
+import os
+from pathlib import Path
+
+import pytest
+
+from databases_hand import POSTGRESQL
+from lab import now, wait_for
+from lab.haven import CALM, OWN, group_text
+from test_copies import copies  # noqa: F401
+from test_detach import CLIENT, SERVER, program
+from test_mirror import SITE, wait_alike, wait_filled
+
+pytestmark = pytest.mark.memory
+
+STARTUP = 10  # seconds for a start; each disturbance of the active node alone ends long before that
+
+
+def codes(node):
+    return [event["code"] for event in node.events()]
+
+
+def wait_code(node, code, count=1):
+    wait_for(lambda: codes(node).count(code) >= count, 30, lambda: "%s on %s:\n%s" % (code, node.name, node.log()[-3000:]))
+
+
+def server_pids(machine):
+    """Unlike Machine.pids(), this also finds a server in a PID namespace of its own."""
+    found = []
+    for directory, _, _ in os.walk(machine.cgroup):
+        with contextlib.suppress(OSError):
+            for pid in Path(directory, "cgroup.procs").read_text().split():
+                with contextlib.suppress(OSError):
+                    if Path("/proc", pid, "comm").read_text() == "python3\n":
+                        found.append(int(pid))
+    return found
+
+
+def is_frozen(machine, pid):
+    """Asks the kernel, not haven."""
+    with open("/proc/%d/cgroup" % pid, encoding="ascii") as f:
+        path = next(line[3:].strip() for line in f if line.startswith("0::"))
+    name = os.path.basename(machine.cgroup)
+    with open(machine.cgroup + path.split(name, 1)[1] + "/cgroup.events", encoding="ascii") as f:
+        return "frozen 1" in f.read()
+
+
+class Site:
+    """A server that starts slowly, and a client that fails if its one TCP connection breaks."""
+
+    def __init__(self, lab, make, nodes=2, settings="", failback="auto", unit=False, first="", startup=STARTUP, **more):
+        command = "/usr/bin/python3 " + program(lab, "server.py", SERVER)
+        if unit:
+            more["units"] = {"app": "[Service]\nExecStartPre=/usr/bin/sleep %d\nExecStart=%s\n" % (startup, command)}
+        first += "\nservice app { }" if unit else '\nprocess app { command = "%s"  ready-after = %ds }' % (command, startup)
+        names = ["alpha", "beta", "gamma"][:nodes]
+        self.lab = lab
+        self.c = make(nodes=nodes, service=None, arbiter="ping" if nodes == 2 else "none", **{"timing": CALM, **more},
+                      groups=[group_text("web", names, lab.floating(), settings, failback, first)])
+        self.alpha, self.machine = self.c["alpha"], self.c.machine("alpha")
+        if not self.machine.cgroup:
+            pytest.skip("freezing requires cgroup version 2")
+
+    def start(self):
+        self.c.start()
+        self.c.move_when_fit("web", "alpha")
+        self.c.wait_group("web", "alpha")
+        self.c.haven("clear", "web")
+        wait_for(lambda: ":7400" in self.machine.run("ss", "-ltn").stdout, 30, "the server listens")
+        self.pid, = server_pids(self.machine)
+        return self
+
+    def connect(self):
+        self.client = self.lab.add_client("caller").serve("caller", "/usr/bin/python3", program(self.lab, "client.py", CLIENT),
+                                                          self.c.address)
+        self.expect_connected()
+        return self
+
+    def expect_connected(self):
+        count = len(self.client.output())
+        wait_for(lambda: len(self.client.output()) > count + 2, 30, "the client is answered")
+
+    def wait_frozen(self):
+        wait_for(lambda: is_frozen(self.machine, self.pid) and self.c.address not in self.machine.run("ip", "address").stdout, 30,
+                 lambda: "the group is frozen:\n" + self.alpha.log()[-3000:])
+
+    def wait_stopped(self):
+        wait_for(lambda: self.pid not in server_pids(self.machine), 30, "the server is stopped")
+
+    def wait_successor(self):
+        self.c.wait_group("web", "beta", "starting", names=["beta"])
+
+    def expect_resumed(self):
+        wait_code(self.alpha, "group-resumed")
+        self.c.wait_group("web", "alpha")
+        assert server_pids(self.machine) == [self.pid] and not server_pids(self.c.machine("beta"))
+        self.expect_connected()
+
+
+def pause(lab, machines, until):
+    for machine in machines:
+        machine.stand_still()
+    for machine in machines:
+        lab.silence(machine)
+    until()
+    lab.heal()
+    for machine in machines:
+        machine.stand_still(False)
+
+
+def lasts(seconds):
+    """Returns a function that waits for the length of a fault."""
+    def wait():
+        end = now() + seconds
+        wait_for(lambda: now() > end, seconds + 5, "the end of the fault")
+    return wait
+
+
+def test_a_lost_carrier_restarts_nothing(lab, cluster):
+    s = Site(lab, cluster).start().connect()
+    lab.cut(s.machine, "front")
+    s.wait_frozen()
+    s.wait_successor()
+    lab.heal()
+    s.expect_resumed()
+
+
+@pytest.mark.parametrize("nodes, failback", [(2, "auto"), (3, "manual")])
+def test_a_paused_node_resumes_before_its_successor_has_started(lab, cluster, nodes, failback):
+    s = Site(lab, cluster, nodes, failback=failback).start().connect()
+    pause(lab, [s.machine], s.wait_successor)
+    s.expect_resumed()
+
+
+@pytest.mark.parametrize("fault", ["silence", "cut"])
+def test_a_failed_switch_restarts_nothing(lab, cluster, fault):
+    s = Site(lab, cluster).start().connect()
+    for machine in s.c.machines():
+        getattr(lab, fault)(machine)
+    s.wait_frozen()
+    group = s.alpha.status()["groups"][0]
+    assert group["state"] != "started" and group["resources"][0]["state"] == "frozen", group
+    lab.heal()
+    s.expect_resumed()
+
+
+def test_a_unit_is_resumed_or_stopped(lab, servers):
+    s = Site(lab, servers, unit=True, failback="manual").start().connect()
+    lab.cut(s.machine, "front")
+    s.wait_frozen()
+    s.wait_successor()
+    lab.heal()
+    s.expect_resumed()
+    s.client.stop()
+    lab.cut(s.machine, "front")
+    s.wait_frozen()
+    s.c.wait_group("web", "beta")
+    s.wait_stopped()
+    assert s.alpha.sh("systemctl show -P Result -P FreezerState app").stdout.split() == ["success", "running"]
+
+
+def test_a_mirror_replicates_after_its_group_has_resumed(lab, servers):
+    s = Site(lab, servers, unit=True, startup=0, first="mirror %s { loss = 10m }" % SITE, var="64M",
+             prepare="mkdir -p %s; echo one >%s/page" % (SITE, SITE), settings="failover-delay = 1m").start().connect()
+    wait_filled(s.alpha, s.c["beta"])
+    lab.silence(s.machine)
+    s.wait_frozen()
+    lab.heal()
+    s.expect_resumed()
+    s.alpha.sh("echo two >%s/page" % SITE)
+    wait_alike(s.alpha, s.c["beta"])
+
+
+@pytest.mark.parametrize("unit", [False, True], ids=["process", "unit"])
+def test_a_new_core_stops_a_frozen_group(lab, request, unit):
+    s = Site(lab, request.getfixturevalue("servers" if unit else "cluster"), unit=unit, startup=0, settings="freeze-timeout = 1h").start()
+    lab.silence(s.machine)
+    s.wait_frozen()
+    s.alpha.kill("core")
+    s.wait_stopped()
+    lab.heal()
+    s.c.wait_group("web", "alpha")
+
+
+def test_a_group_that_dies_while_frozen_is_restarted(lab, cluster):
+    s = Site(lab, cluster, startup=0, settings="failover-delay = 1h").start()
+    lab.silence(s.machine)
+    s.wait_frozen()
+    os.kill(s.pid, 9)
+    lab.heal()
+    wait_for(lambda: server_pids(s.machine) not in ([], [s.pid]), 30, "a new server runs")
+    s.c.wait_group("web", "alpha")
+
+
+@pytest.mark.parametrize("settings, frozen", [("freeze-timeout = 2s", True), ("freeze-timeout = 0s", False)])
+def test_the_timeout_stops_the_group(lab, cluster, settings, frozen):
+    s = Site(lab, cluster, startup=0, settings=settings).start()
+    lab.silence(s.machine)
+    s.wait_stopped()
+    assert ("group-frozen" in codes(s.alpha)) == frozen
+
+
+def test_a_unit_without_a_process_is_stopped(lab, servers):
+    unit = "[Service]\nType=oneshot\nRemainAfterExit=yes\nExecStart=/usr/bin/true\n"
+    s = Site(lab, servers, startup=0, first="service rules { }", units={"rules": unit}, settings="freeze-timeout = 1h").start()
+    lab.silence(s.machine)
+    wait_code(s.alpha, "freeze-failed")
+    s.wait_stopped()
+    wait_for(lambda: s.alpha.sh("systemctl is-active rules", check=False).returncode != 0, 30, "the unit is stopped")
+
+
+@pytest.mark.skipif("HAVEN_EARLIER_BUILD" not in os.environ, reason="HAVEN_EARLIER_BUILD does not name the build of an earlier release")
+def test_nothing_is_frozen_beside_an_earlier_release(lab, cluster):
+    s = Site(lab, cluster, startup=0)
+    s.c["beta"].program = os.path.join(os.environ["HAVEN_EARLIER_BUILD"], "src/main/havend")
+    s.start()
+    lab.silence(s.machine)
+    s.wait_stopped()
+    assert "group-frozen" not in codes(s.alpha)
+
+
+def test_an_operator_ends_the_failover_delay(lab, cluster):
+    s = Site(lab, cluster, startup=0, settings="failover-delay = 1h").start()
+    s.c.power_cut("alpha")
+    s.c.wait_status(lambda status: status["groups"][0]["code"] == "failover-delayed" and status["quorum"]["held"], "the delay is shown")
+    s.c.haven("move", "web")
+    s.c.wait_group("web", "beta")
+
+
+def test_an_open_transaction_survives_a_pause_of_all_nodes(lab, copies):  # noqa: F811
+    d = copies(nodes=2, text=lambda d: d.c.text.replace("dead = " + CALM["dead"], "profile = " + OWN["profile"]))
+    d.wait_current()
+    owner, go = d.c.owner("db"), os.path.join(lab.directory, "go")
+    script = program(lab, "session.sql", "begin;\ninsert into before values ('during');\n"
+                                         "\\! echo open; until [ -e %s ]; do sleep 0.1; done\ncommit;\n" % go)
+    psql = lab.add_client().serve("psql", POSTGRESQL + "/psql", "-Xv", "ON_ERROR_STOP=1", "-h", d.address, "-U", "postgres", "-f", script)
+    wait_for(lambda: "open" in psql.output(), 30, "the transaction is open")
+    pause(lab, d.c.machines(), lasts(3))
+    program(lab, "go", "")
+    wait_for(lambda: "COMMIT" in psql.output(), 30, psql.output)
+    assert "group-resumed" in codes(d.c[owner])
+    for name in d.names:
+        d.wait_sql(name, "select count(*) from before where name = 'during'", "1")
+
+
+@pytest.mark.parametrize("engine", ["postgresql", "mariadb"])
+def test_the_cluster_waits_for_an_isolated_primary(lab, copies, engine):  # noqa: F811
+    d = copies(engine=engine, data=(), text=lambda d: d.c.text.replace("failback = manual", "failback = manual  failover-delay = 1m"))
+    d.wait_current()
+    primary = d.c[d.c.owner("db")]
+    run = d.sql if engine == "postgresql" else d.mariadb
+
+    def server():
+        return min(primary.machine.pids("postgres" if engine == "postgresql" else "mariadbd"), key=started)
+
+    before = server(), d.epoch()
+    lab.silence(primary.machine)
+    wait_code(primary, "group-frozen")
+    d.c.wait_node(primary.name, "offline", names=[name for name in d.names if name != primary.name])
+    lab.heal()
+    wait_code(primary, "group-resumed")
+    run(primary.name, "create database afterwards")
+    assert (server(), d.epoch()) == before
+
+
+def started(pid):
+    """Returns the start time of a process in clock ticks, or infinity if the process has exited."""
+    try:
+        with open("/proc/%d/stat" % pid, encoding="ascii") as f:
+            return int(f.read().rpartition(")")[2].split()[19])
+    except OSError:
+        return float("inf")
