@@ -38,14 +38,15 @@ the parameters against the agent's metadata.
 	See *PROMOTABLE RESOURCES*. Default: no.
 
 *runs-in* = _NAME_
-	Declares that the resource cannot run unless the resource _NAME_ does, as a container cannot run without the Docker daemon. _NAME_ is a
-	*service*, *process*, *script* or *ocf* resource that is listed earlier in the group. Use this setting for an agent that returns an
+	Declares that this resource can run only while the resource _NAME_ is running. For example, a container needs the Docker daemon. _NAME_
+	is a *service*, *process*, *script* or *ocf* resource that is listed earlier in the group. Use this setting for an agent that returns an
 	error while _NAME_ is stopped, such as heartbeat:docker. Without the setting, haven cannot confirm that the resource is stopped on a
 	standby node, and the group is blocked. With the setting, the resource counts as stopped when _NAME_ is confirmed to be stopped, unless
 	the agent reports that the resource is running. If _NAME_ has failed and the agent cannot stop the resource, haven stops _NAME_ first.
 
-	Do not use this setting if the resource can outlive _NAME_. This is the case with Docker's _live-restore_ option and with virtual
-	machines of libvirt. With Docker, also disable docker.socket, which would start the daemon whenever the agent runs. Default: none.
+	Do not use this setting if the resource can keep running after _NAME_ has stopped. This is the case with Docker's _live-restore_ option
+	and with virtual machines of libvirt. With Docker, also disable docker.socket, which would start the daemon whenever the agent runs.
+	Default: none.
 
 *live-migration* = *yes*|*no*
 	With *yes*, a switchover moves the running resource, such as a virtual machine, to the other node without a restart. See *LIVE
@@ -80,27 +81,30 @@ the parameters against the agent's metadata.
 	the agent whether the resource has stopped. With 0s, haven uses the timeout that the agent recommends, or 60s if the agent recommends none.
 	Range: 0s to 1h. Default: 0s.
 
-havend reads the recommended timeouts from the agent's metadata. An action that needs such a timeout waits up to 5s for the metadata.
+havend reads the recommended timeouts from the agent's metadata. If havend has not read the metadata yet, it delays an action that uses a
+recommended timeout by up to 5s, until the metadata is available.
 
 # CHANGING PARAMETERS
 
 When *haven reload* changes a parameter, haven normally stops the resource with the old parameters and starts it with the new ones. The
 resources that follow it in the group are restarted as well.
 
-An agent can declare parameters as reloadable; *haven agents* _AGENT_ marks them. If only reloadable parameters are changed, added or
-removed, haven calls the agent's *reload-agent* action with the new parameters, and no resource is restarted. *start-timeout* applies to
-this action. If the action fails, haven treats the resource as failed, and recovers it with the new parameters.
+An agent can declare parameters as reloadable, which means that they can be changed while the resource runs. The command *haven agents*
+_AGENT_ shows which parameters are reloadable. If only reloadable parameters are changed, added or removed, haven calls the agent's
+*reload-agent* action with the new parameters, and no resource is restarted. *start-timeout* applies to this action. If the action fails,
+haven treats the resource as failed, and recovers it with the new parameters.
 
-Promotable resources are always restarted. haven does not use the older *reload* action, because its meaning differs between agents.
+A promotable resource is restarted even if only reloadable parameters change. haven does not use the older *reload* action, because its
+meaning differs between agents.
 
 # VALIDATING PARAMETERS
 
-*haven check* compares the parameters with the agent's metadata, and runs no other action. *haven check --validate-agents* also runs the
-agent's *validate-all* action as root, with check level 10. In this action, most agents check that the required programs and files exist on
-the machine. Some agents also modify files.
+*haven check* compares the parameters with the agent's metadata, but does not ask the agent to validate them.
+*haven check --validate-agents* also runs the agent's *validate-all* action as root, with check level 10. In this action, most agents check
+that the required programs and files exist on the machine. Some agents also modify files.
 
-Run the command on each node. An agent that needs another resource, such as a configuration file on a shared disk, passes only on the node
-that runs the group. Promotable resources are not validated.
+Run *haven check --validate-agents* on each node. An agent that needs another resource, such as a configuration file on a shared disk,
+passes the validation only on the node that runs the group. Promotable resources are not validated.
 
 # SPLIT BRAIN PROTECTION
 
@@ -127,7 +131,7 @@ failback and the shutdown of havend. A failover always restarts the resource.
 
 The resource must be the only one in its group, and the group gets *exclusive = data*. The resource cannot be *promotable* or *warm*.
 Anything that the resource needs, such as shared storage, must be available on both nodes at once. Put such resources in a group with
-*everywhere = yes*, and name that group in *after*.
+*everywhere = yes*, and name that group in the *after* setting of the migrating group.
 
 ```
 group vm {
@@ -141,13 +145,15 @@ group vm {
 }
 ```
 
-haven calls *validate-all* on the target, *migrate_to* on the source, *migrate_from* on the target, and *stop* on the source. The first
-three actions receive the names of the nodes in OCF_RESKEY_CRM_meta_migrate_source and OCF_RESKEY_CRM_meta_migrate_target. *start-timeout*
-applies to the two actions on the target. Health checks are suspended during the migration. Groups that leave a node together are migrated
-in parallel. A shutdown of havend waits for the migration.
+The source of a migration is the node that the resource leaves, and the target is the node to which it moves. haven calls four actions of
+the agent, in this order: *validate-all* on the target, *migrate_to* on the source, *migrate_from* on the target, and *stop* on the source.
+The first three actions receive the names of the nodes in OCF_RESKEY_CRM_meta_migrate_source and OCF_RESKEY_CRM_meta_migrate_target.
+*start-timeout* applies to the two actions on the target. Health checks are suspended during the migration. Groups that leave a node
+together are migrated in parallel. A shutdown of havend waits for the migration.
 
-Live migration requires feature level 5, which the cluster enables as soon as a group uses the setting and all nodes support the level.
-Until then, haven stops and starts the resource. Afterwards, a node cannot be downgraded to a release without live migration.
+Live migration requires version 5 of the cluster protocol (feature level 5). The cluster enables that level as soon as a group uses
+*live-migration* and all nodes support the level. Until then, a switchover stops the resource and starts it on the other node. Once the
+level is enabled, a node cannot be downgraded to a release without live migration.
 
 ## Failed migrations
 
@@ -162,11 +168,13 @@ otherwise known to be off (see *haven-fencing*(5)).
 
 ## Requirements for the agent
 
-When haven has killed *migrate_to*, no new transfer may begin. The stop action on the target must end a transfer that is still in progress.
+After haven has killed the agent's *migrate_to* action, the agent must not begin a new transfer of the resource to the target. The stop
+action on the target must end a transfer that is still in progress.
 
-haven relies on the agent's monitor action. If *migrate_to* is interrupted in its last moment, libvirt can leave a paused guest on the
-source, which VirtualDomain reports as running. Add a *check* that connects to the guest, so that haven restarts such a guest. Do not resume
-the guest manually, because the instance on the target might have written to its disks.
+haven relies on the agent's monitor action to find out whether the resource still runs on the source. If *migrate_to* is interrupted just
+before it completes, libvirt can leave a paused guest on the source, which VirtualDomain reports as running. Add a *check* that connects to
+the guest, so that haven restarts such a guest. Do not resume the guest manually, because the instance on the target might have written to
+its disks.
 
 # PROMOTABLE RESOURCES
 
@@ -221,8 +229,9 @@ stopped. In maintenance mode, haven suspends these periodic probes. Each probe i
 interval 0 and check level 0). If the agent exits with status 5 (not installed) or 6 (not configured), *haven health* lists the problem
 *agent-cannot-run*. haven then repeats the probe every 20s.
 
-If a probe has not finished after 20s, *haven health* lists the problem *agent-probe-failed*. A slow agent is allowed twice as long as its
-slowest earlier probe on that node. The probe is terminated after *monitor-timeout*, or after 20s if that is longer.
+If a probe has not finished after 20s, *haven health* lists the problem *agent-probe-failed*. For a slow agent, haven extends this limit to
+twice the duration of the agent's slowest earlier probe on that node. The probe is terminated after *monitor-timeout*, or after 20s if that
+is longer.
 
 A probe can also fail on a healthy standby node. For example, the agent's configuration file might be on a shared disk that is mounted only
 on the active node. haven therefore tolerates a failed probe of a resource that might need another resource. Such a resource is either not

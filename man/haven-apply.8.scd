@@ -27,16 +27,16 @@ status is 0 on success, 1 on failure, 2 for a usage error, and 3 if havend is no
 node's own configuration file, so you can edit that file in place. The cluster must have a leader, and every online node must be reachable.
 
 First, every online node checks the configuration as *haven check* and *haven reload* would. If any node refuses it or cannot store it,
-nothing is changed. The command then prints the changed settings, the expected effect on each group and the warnings of each node, and
-installs the files. If the files are already in effect everywhere, the command reports that and succeeds. See *reload* in *haven*(8) for
-what a change restarts.
+nothing is changed. If all nodes accept the configuration, the command prints the changed settings, the expected effect on each group and
+the warnings of each node, and installs the files. If the files are already in effect everywhere, the command reports that and succeeds. See
+*reload* in *haven*(8) for what a change restarts.
 
 If the change adds groups, the command waits for them to start, and prints their states. It waits at most 30 seconds, and at most a quarter
 of the *--confirm* duration. If such a group has failed or is blocked, or if its start was refused, the exit status is 1, but the new
 configuration stays in effect. A group that is still starting, or that is waiting for a node, is not an error.
 
 A node that is offline receives the change from any other node when it returns. If the command is interrupted, the nodes finish or abandon the
-change by themselves. *--list* shows the result.
+change by themselves. *haven apply --list* shows whether the change was applied.
 
 Included files keep their paths relative to the main file, or their absolute paths. Files that are no longer included are deleted. A replaced
 file keeps its owner, and a symbolic link remains a link. The files can have at most 16 MiB in total. Files that the configuration merely
@@ -47,16 +47,17 @@ names, such as scripts, password files and ldirectord files, are not copied.
 
 *--confirm* _DURATION_
 	Restores the previous files on all nodes unless you run *haven confirm* on any node within _DURATION_ (at least 1s). The rollback stops
-	the groups that the change added. It also happens at once if a node reboots or its havend is stopped and started. No other change can be
-	applied in the meantime. *haven status* shows the remaining time in the line of the local node. Changes to the list of nodes or to
-	heartbeat links cannot be combined with this option.
+	the groups that the change added. If a node reboots before you confirm, or its havend is stopped and started, the rollback happens at
+	once. No other change can be applied while a change is waiting for confirmation. *haven status* shows the remaining time in the line of
+	the local node. Changes to the list of nodes or to heartbeat links cannot be combined with this option.
 
 *--force*
 	Overwrites files that were edited locally on online nodes.
 
 *--list*
-	Lists the last 20 versions, and the version of each node. A configuration that was installed by other means gets a number when
-	*haven apply* replaces it, and has the state _found_.
+	Lists the last 20 versions of the configuration, and shows which version each node has. Each applied change creates a numbered version.
+	A configuration that was installed without *haven apply* gets a version number when *haven apply* replaces it, and is listed with the
+	state _found_.
 
 *--restore* _VERSION_
 	Applies the files of that version again, as a new version.
@@ -64,19 +65,19 @@ names, such as scripts, password files and ldirectord files, are not copied.
 *--json*
 	Prints an object with the members *changed*, *dry_run*, *version* (the new number, or null), *differences* (a text for each node),
 	*effects*, *notes* (which include the warnings), *waiting* (the nodes that receive the change later) and *added*. Each element of
-	*effects* has the members *group*, *text* and *effect*, which is "added", "removed", "moves", "restarts" or "stays". *added* has the
-	members *group*, *state* and *text* for each new group that was to be started. With *--list*, the object has the arrays *versions* and
-	*nodes*.
+	*effects* has the members *group*, *text* and *effect*, which is "added", "removed", "moves", "restarts" or "stays". The array *added*
+	has one element for each new group that was to be started, with the members *group*, *state* and *text*. With *--list*, the object has
+	the arrays *versions* and *nodes*.
 
 ## Local edits
 
 If a node's files were edited, even if only in a comment, *haven apply* names the node and changes nothing. Merge the edit into your file,
-and repeat the command with *--force*. Before a node overwrites text that no version contains, it saves the file beside the original as
-_.NAME.before-VERSION_, and says so.
+and repeat the command with *--force*. Before a node overwrites a file whose contents are not stored in any version, it saves a copy in the
+same directory as _.NAME.before-VERSION_, and reports that it has done so.
 
-A node that was edited while it was offline keeps its files when it returns. It logs an error, which *--list* also shows, and
-*haven status* reports that the configurations differ. The node tries again at least once a minute. Undo the edit, or run
-*haven apply --force*.
+If a node's files were edited while the node was offline, the node keeps them when it returns, and does not install the new version. The
+node logs an error, which *--list* also shows, and *haven status* reports that the configurations differ. The node tries to install the new
+version at least once a minute. Undo the edit, or run *haven apply --force*.
 
 *haven reload* still reloads a single node from its own file.
 
@@ -101,31 +102,34 @@ command reports that and succeeds.
 *haven rotate-key* takes all nodes through the three steps that *Key rotation* in *haven*(8) describes. All nodes must be online, and none
 may have configuration changes that are not in effect. If the command is interrupted, the cluster keeps working; run it again.
 
-With *arbiter witness*, each call performs only one step. Copy the key file to the witness and restart the witness after each call. Mirror
-receivers outside the cluster need a new file from *haven files --receiver* afterwards.
+With *arbiter witness*, each call of *haven rotate-key* performs only one of the three steps. Copy the key file to the witness and restart
+the witness after each call. Mirror receivers outside the cluster need a new file from *haven files --receiver* afterwards.
 
-*--json* prints the members *changed* and *complete*.
+With *--json*, the command prints an object with the members *changed* and *complete*. The member *complete* is true when the last step of
+the rotation has been performed.
 
 # COLLECTING A REPORT
 
 *haven report* writes a tar archive to _FILE_, which must not exist. The default is _haven-report-DATE-TIME.tar_ in the current directory.
 For each node, the archive has the configuration in effect, the status, the problems, the health checks, the last 1000 events, the last 10000
 lines of havend's journal, the IP addresses, and the versions of haven, the kernel and the distribution. The command names the nodes that it
-cannot reach, and still succeeds. *--json* prints the members *file* and *missing*.
+cannot reach, and still succeeds. With *--json*, the command prints an object with the members *file* (the path of the archive) and
+*missing* (the nodes that sent no report).
 
-Whatever *haven check --print* masks is also masked in the other files of the archive, as far as it consists of words of at least four letters
-or digits. The key and password files are not read. haven cannot recognize other secrets that your programs write to the log, so review the
-archive before you share it.
+The secrets that *haven check --print* hides in the configuration are also hidden in the other files of the archive. In those files, haven
+replaces each word of a secret that has at least four letters or digits; shorter words remain visible. The key and password files are not
+read. haven cannot recognize other secrets that your programs write to the log, so review the archive before you share it.
 
 # NETWORK AND SECURITY
 
-The commands connect to the heartbeat addresses of the nodes, on the TCP port after the heartbeat port (default: 695). Allow that port between
-the nodes. A node opens the port only for 30 seconds after another node has asked for it in a heartbeat. It accepts only connections that come
-from the address of a node and prove the cluster key, so the commands do not work through NAT or over serial links. All data is encrypted.
+The commands connect to the heartbeat addresses of the nodes, on the TCP port whose number is one higher than the heartbeat port (by
+default, TCP port 695). Allow that port between the nodes. A node opens the port only for 30 seconds after another node has asked for it in
+a heartbeat. The node accepts a connection only if the client connects from the address of a node and proves that it has the cluster key.
+The commands do not work through NAT or over serial links. All data is encrypted.
 
-Root on one node can thus run commands as root on all nodes. So can anyone who has the cluster key and can use a node's address, for example
-root on a witness in the same network. To prevent this, set *apply = no* in the *cluster* section. *haven report* then covers only the local
-node.
+Because a configuration can contain commands, root on one node can use *haven apply* to run commands as root on all nodes. So can anyone who
+has the cluster key and can use a node's address, for example root on a witness in the same network. To prevent this, set *apply = no* in
+the *cluster* section. *haven report* then covers only the local node.
 
 # SEE ALSO
 

@@ -75,12 +75,13 @@ haven powers a node off automatically at most three times in ten minutes. After 
 	Nodes whose power the device controls. Required.
 
 *list-nodes* = *yes*|*no*
-	With *yes*, the nodes in *node* are only candidates. Before haven uses the device, it runs the agent's *list* action. The device controls
-	a node if a line of the output begins with the node's *plug*, or with the node's name if it has no plug. In the second case, the name is
-	passed to the agent as the plug. Default: no.
+	With *yes*, haven asks the device which of the nodes in the *node* setting it currently controls. To do so, haven runs the agent's
+	*list* action before it uses the device. The device controls a node if a line of the output begins with the node's *plug*, or with the
+	node's name if it has no plug. In the second case, the name is passed to the agent as the plug. Default: no.
 
-	If a device does not list the node, haven switches nothing at that *level*, and tries the next one. Give alternative devices different
-	levels, for example two hypervisors between which the nodes can migrate. *haven health* reports a node that no level can fence.
+	If a device does not list the node that is to be fenced, haven uses none of the devices at that *level*, and tries the next level. Give
+	alternative devices different levels, for example two hypervisors between which the nodes can migrate. *haven health* reports a node
+	that no level can fence.
 
 *level* = _NUMBER_
 	Order in which haven tries the fence devices of a node, starting with level 1. All devices of the same level are used together, which is
@@ -132,8 +133,9 @@ haven powers a node off automatically at most three times in ten minutes. After 
 	haven powers a fenced node on again only if the fence agent's metadata lists both the *reboot* and the *on* action. haven does not power
 	the node on if the metadata says that the agent requires unfencing (reconnecting a fenced node to its storage). haven also leaves a
 	fenced node off if the fence agent provides no metadata at all. Some fence agents disconnect a node from its storage or from a switch
-	instead of cutting its power, and the node that fences never reconnects it. Such agents are called storage or fabric agents; examples are
-	fence_scsi, fence_mpath, fence_brocade and fence_ifmib. *haven events* on the leader shows what each fence device has done.
+	instead of cutting its power, and the node that performed the fencing never reconnects the fenced node. Such agents are called storage
+	or fabric agents; examples are fence_scsi, fence_mpath, fence_brocade and fence_ifmib. *haven events* on the leader shows what each
+	fence device has done.
 
 	A storage or fabric agent disconnects the node from its storage or network, but the node keeps running. Reboot the node before you
 	reconnect it. A storage or fabric agent protects only the data on the storage from which the node was disconnected. Do not rely on such
@@ -141,8 +143,8 @@ haven powers a node off automatically at most three times in ten minutes. After 
 	storage or fabric agents.
 
 *unfence* = *yes*|*no*
-	With *yes*, each node runs the agent's *on* action for itself when havend starts. Use it for storage and fabric agents; see *STORAGE
-	FENCING*. Default: no.
+	With *yes*, each node runs the agent's *on* action for itself when havend starts, to obtain access to the storage (unfencing). Use this
+	setting for storage and fabric agents; see *STORAGE FENCING*. Default: no.
 
 *confirm* = *yes*|*no*
 	Whether haven queries the power status after the *off* action, to confirm that the node is off. Use *no* for devices that have no status
@@ -206,39 +208,42 @@ fence san {
 *Disks*
 	The option *devices* must list every shared disk, separated by commas. Other data is not protected, so a replicated database or DRBD
 	device requires a power device at the same *level*. A node can fence others only if it has access to the disks itself, so list all
-	nodes in *node*. A disk cannot also use *guard* = reservation (see *haven-filesystem*(5)), which needs no agent and is simpler if the
-	disk holds only *filesystem* resources.
+	nodes in *node*. Do not combine storage fencing with *guard* = reservation (see *haven-filesystem*(5)): a disk cannot use both. That
+	setting needs no fence agent, and is the simpler choice if the disk holds only *filesystem* resources.
 
 *Keys*
-	For fence_scsi, haven derives each key from the names of the cluster and the node. To choose the keys, write *plug* = {"alpha=1",
-	"beta=2"}. fence_mpath requires this setting, and each key must equal *reservation_key* in the node's _/etc/multipath.conf_. A key has up
-	to 16 lowercase hexadecimal digits, without leading zeros. A section for a single node can use the option *key* instead.
+	For fence_scsi, haven derives each node's reservation key from the names of the cluster and the node. To choose the keys, write *plug* =
+	{"alpha=1", "beta=2"}. fence_mpath requires this setting, and each key must equal *reservation_key* in the node's _/etc/multipath.conf_.
+	A key has up to 16 lowercase hexadecimal digits, without leading zeros. A section for a single node can use the option *key* instead.
 
 *Unfencing*
-	A node unfences itself once after havend has started. It first stops the groups with *exclusive = data* that an earlier run has left
-	behind, and it stays fenced if such a stop fails. It also waits for quorum, and waits while a node with a different configuration runs
-	such a group. These groups start on the node only after the unfencing, and only if they are still assigned to the node then. The first
-	unfencing reserves the disks, so stop any use of them that haven does not manage before you enable the setting.
+	A node unfences itself once after havend has started. The node first stops any groups with *exclusive = data* that an earlier run of
+	havend has left running, and stays fenced if it cannot stop them. The node also postpones the unfencing while it has no quorum, and
+	while a node with a different configuration runs such a group. Groups with *exclusive = data* start on the node only after the
+	unfencing, and only if they are still assigned to the node then. The first unfencing reserves the disks, so before you enable *unfence*,
+	stop any use of the disks that haven does not manage.
 
-	If the action fails, haven gives these groups to other nodes, reports the problem *unfence-failed*, and tries again every 5 s. After
-	three failures of a device with a password, it tries every 15 minutes. The groups also go elsewhere if the unfencing takes over 15 s.
+	If the unfencing fails, haven assigns the node's groups with *exclusive = data* to other nodes, reports the problem *unfence-failed*,
+	and tries again every 5 s. After three failures of a device with a password, it tries every 15 minutes. The groups are also assigned to
+	other nodes if the unfencing takes over 15 s.
 
 *Proof of fencing*
-	fence_scsi and fence_mpath report success for any key that is not registered. haven therefore also verifies that every disk is reserved,
-	with *sg_persist* or *mpathpersist*, and otherwise treats the fencing as failed. The readiness check includes this test. Add the option
+	fence_scsi and fence_mpath report that a node has been fenced whenever its key is not registered. However, a disk that has no
+	reservation accepts writes even from a node without a key. haven therefore also verifies that every disk is reserved, with *sg_persist*
+	or *mpathpersist*, and treats the fencing as failed if a disk is not reserved. The readiness check includes this test. Add the option
 	*aptpl=1* for fence_scsi if the storage must keep its reservations through a power failure.
 
 *After fencing*
-	A fenced node keeps running, but it stays fenced until it is rebooted, or until havend is stopped and started on it. Each node queries
-	its own access every 20 s, and before it receives a group in a switchover. A node without access declines the switchover, and
-	reports the problem *storage-access-revoked*. Groups without *exclusive = data* are not affected. When the node is reachable again, the
-	leader logs the event *fenced-node-alive*. A group that cannot be stopped on a reachable node stays blocked, even after that node has
-	been fenced.
+	A fenced node keeps running, but it stays fenced until it is rebooted, or until havend is stopped and started on it. Each node checks
+	its own access to the disks every 20 s, and before it receives a group in a switchover. A node without access declines the switchover,
+	and reports the problem *storage-access-revoked*. Groups without *exclusive = data* are not affected. When a fenced node is reachable
+	again, the leader logs the event *fenced-node-alive*. A group that cannot be stopped on a reachable node stays blocked, even after that
+	node has been fenced.
 
 *Changes*
-	*haven reload* refuses to enable *unfence*, or to change the agent, disks or keys of such a section, while a group with *exclusive =
-	data* is running. Stop these groups, reload on all nodes, and start the groups again. Do not apply such a change with *haven restart*.
-	When you remove the section, clear the reservations with *sg_persist*(8).
+	*haven reload* refuses to enable *unfence*, or to change the agent, disks or keys of a *fence* section with *unfence* = yes, while a
+	group with *exclusive = data* is running. Stop these groups, reload on all nodes, and start the groups again. Do not apply such a change
+	with *haven restart*. When you remove the section, clear the reservations with *sg_persist*(8).
 
 # STONITH PLUGINS
 
@@ -259,14 +264,14 @@ The settings of the *fence* section apply with these differences:
 
 - The plugin gets the entries of *option* as environment variables. It gets the password of *password-file* as both *passwd* and *password*.
 - The plugin's host list must contain the node, or the name that *plug* assigns to the node. Case is ignored. haven checks the list before
-  every use, because many plugins switch their machine whichever node is requested. With *list-nodes* = yes, a node that is missing from the
-  list is not reported as a problem while another *level* lists it.
+  every use, because many plugins power off or reset the machine that they control, regardless of which node the request names. With
+  *list-nodes* = yes, a node that is missing from the list is not reported as a problem while another *level* lists it.
 - *action* = reboot uses the plugin's *reset* operation, and *action* = off uses *off*. The node counts as fenced when that operation has
   succeeded.
 - *confirm* only determines whether the readiness check tests the device (*stonith -S*).
 
-The plugins *null*, *ssh* and *external/ssh* can report success while the node is running, so use them only in tests. With these plugins,
-*haven health* lists the problem *fence-test-plugin*, and *haven check* refuses *arbiter fence*.
+The plugins *null*, *ssh* and *external/ssh* can report that a node has been fenced although it is still running, so use them only in tests.
+With these plugins, *haven health* lists the problem *fence-test-plugin*, and *haven check* refuses *arbiter fence*.
 
 # READINESS CHECKS
 

@@ -105,12 +105,12 @@ Install the packages _nfs-ganesha_ and _nfs-ganesha-vfs_ on every node, and disa
 	locks of a client that has crashed are released when that client has rebooted.
 
 	Every node must run rpcbind (*systemctl enable --now rpcbind*). haven runs its own rpc.statd, from the package _nfs-common_, so the
-	node's own rpc.statd must not run (*systemctl mask --now rpc-statd*), and the node can mount NFSv3 exports only with the option *nolock*. A node can
-	run only one NFSv3 server. The group must have a virtual IP, and *address* must not be set.
+	node's own rpc.statd must not run (*systemctl mask --now rpc-statd*), and the node itself can therefore mount NFSv3 exports only with
+	the option *nolock*. A node can run only one NFSv3 server. The group must have a virtual IP, and *address* must not be set.
 
-	Clients must be able to reach the TCP and UDP ports 111, 4045, 4046 and 20048 in addition to *port*. The virtual IP must be able to
-	reach rpcbind, rpc.statd and the lock manager of each client. A client that does not receive the notification within the grace period
-	loses its locks.
+	Clients must be able to reach the TCP and UDP ports 111, 4045, 4046 and 20048 in addition to *port*. Connections from the virtual IP
+	must be able to reach rpcbind, rpc.statd and the lock manager of each client. A client that does not receive haven's request to reclaim
+	its locks within the grace period loses its locks.
 
 *read-only* = yes|no
 	Whether the directories are exported read-only. Default: no.
@@ -290,7 +290,7 @@ If the check cannot repair the file system, the group moves to another node or w
 Before haven unmounts a file system, it removes whatever keeps the file system busy, and reports each step in *haven events*:
 
 - Mounts below the mount point, such as a tmpfs or the /proc of a chroot, are unmounted. If such a mount is a bind mount, its source stays
-  mounted. haven does not mount them again.
+  mounted. haven does not restore these mounts later.
 - Processes that use the file system or a mount below it get SIGTERM, and then SIGKILL five seconds later. A process uses a file system if
   it has a file open or mapped there, has its working or root directory there, or has bound a Unix socket there. This includes processes
   that still use the file system after a lazy unmount (*umount -l*). Other processes are not affected.
@@ -298,10 +298,10 @@ Before haven unmounts a file system, it removes whatever keeps the file system b
   the processes that use them.
 - The file system is also unmounted in containers and services that have their own mount namespace.
 
-haven never unmounts another file system outside the mount point, except that of such a loop device. It does not remove swap files, exports
-of the kernel's NFS server, sockets that systemd holds, loop devices whose file is on another file system, or mapped devices on top of a
-loop device. If another group manages a mount below the mount point, haven waits ten seconds for that group to unmount it. The stop fails
-if the mount remains.
+Outside the mount point, the only other file systems that haven unmounts are those on such loop devices. haven does not remove the
+following, although they can keep the file system busy: swap files, exports of the kernel's NFS server, sockets that systemd holds, loop
+devices whose file is on another file system, or mapped devices on top of a loop device. If another group manages a mount below the mount
+point, haven waits ten seconds for that group to unmount it. The stop fails if the mount remains.
 
 If the file system remains busy, the group cannot move (its state is *blocked*), and *haven status* shows what is using the file system.
 

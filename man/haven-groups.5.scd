@@ -22,13 +22,14 @@ and stopped in reverse order. There can be at most 64 groups, each with up to 32
 *require* = _LIST_
 	Limits the group to the nodes whose *attributes* meet all of these conditions, for example *require = {"ssd=yes", "memory>=16"}*. A
 	condition is the name of an attribute, an operator and a value, without spaces. The operators = and != compare text, and <, <=, > and >=
-	compare numbers. A name alone means that the node has the attribute. A node without the attribute meets only a condition with !=. At
-	most 32 conditions. Default: none.
+	compare numbers. A condition that consists only of a name is met by every node that has that attribute. A node without the attribute
+	meets only a condition with !=. At most 32 conditions. Default: none.
 
 *prefer* = _LIST_
 	Prefers the nodes whose *attributes* meet these conditions, for example *prefer = "site=east"*. The conditions have the same form as in
-	*require*. An earlier condition outweighs all later ones, and the order of *nodes* decides between equal nodes. This setting cannot be
-	combined with *preference*. To prefer nodes with working connectivity, use a *check icmp* in the *node* sections. Default: none.
+	*require*. List the most important condition first: meeting it counts for more than meeting all later conditions, and so on down the
+	list. Among nodes that meet the same conditions, the order of the *nodes* list decides. This setting cannot be combined with
+	*preference*. To prefer nodes with working connectivity, use a *check icmp* in the *node* sections. Default: none.
 
 *preference* = _LIST_
 	One score for each node in the *nodes* setting, in the same order. The group runs on the node with the highest score. While a health
@@ -42,12 +43,12 @@ and stopped in reverse order. There can be at most 64 groups, each with up to 32
 	Until then, havend does not stop resources of the group that are already running, not even when havend starts. When the
 	maintenance ends, haven stops them as it stops any manually started resource, and starts the group on the preferred node.
 
-	The value *maintenance* requires that all nodes run a release that supports it. Afterwards, the cluster cannot be downgraded to a
-	release without this feature.
+	The value *maintenance* requires that all nodes run a release that supports it. Once this value has been used, the cluster cannot be
+	downgraded to a release without this feature.
 
-	The setting takes effect only once. The cluster remembers the state across restarts, and even if the group is removed and added again.
-	*haven prove* does not simulate a group that has the value *stopped* or *maintenance*, so remove the setting when the group is in
-	service. Default: started.
+	*initial-state* takes effect only the first time that the group is added. The cluster remembers the state across restarts, and even if
+	the group is removed and added again. *haven prove* does not simulate a group that has the value *stopped* or *maintenance*, so remove
+	the setting when the group is in service. Default: started.
 
 *failback* = *auto*|*manual*|*"after* _TIME_*"*
 	Whether the group returns to a preferred node that has recovered: immediately (*auto*), never automatically (*manual*), or after the node
@@ -55,16 +56,16 @@ and stopped in reverse order. There can be at most 64 groups, each with up to 32
 
 *failover-delay* = _TIME_
 	Time to wait for an unreachable active node before the group fails over, counted from that node's last heartbeat. If the node returns
-	in time, the group stays there. *haven move* and *haven confirm-off* end the wait. The setting does not delay fencing with the arbiters
-	*fence*, *ping* and *none*, or a move away from a reachable node. Groups that are linked by *with* use the longest of their delays.
-	Range: 0s to 1h. Default: 0s.
+	in time, the group stays there. *haven move* and *haven confirm-off* end the wait. With the arbiters *fence*, *ping* and *none*, the
+	setting does not delay the fencing of the unreachable node. The setting never delays a move away from a reachable node. Groups that are
+	linked by *with* use the longest of their delays. Range: 0s to 1h. Default: 0s.
 
 *freeze-timeout* = _TIME_
-	How long a node that has lost contact with the cluster, or the carrier of a virtual IP, keeps the group frozen before it stops the
-	group. A frozen group has no virtual IPs, and its services and processes are paused. If the node returns before another node has taken
-	over, the group resumes without a restart. With 0s, the group is stopped at once. The setting has no effect on a group that has no
-	virtual IP, has *exclusive = data*, or contains scripts, agents or file systems. The guide _disturbances.md_ has the details. Range: 0s
-	to 1h. Default: 45s.
+	How long a node keeps the group frozen before it stops the group. A node freezes the group when it loses contact with the cluster, or
+	when the network interface of a virtual IP loses its link (carrier). A frozen group has no virtual IPs, and its services and processes
+	are paused. If the node returns before another node has taken over, the group resumes without a restart. With 0s, the group is stopped
+	at once. The setting has no effect on a group that has no virtual IP, has *exclusive = data*, or contains scripts, agents or file
+	systems. The guide _disturbances.md_ has the details. Range: 0s to 1h. Default: 45s.
 
 *restart* = *"*_NUMBER_ *in* _TIME_*"*
 	Number of times within _TIME_ that a failed resource is restarted on the same node before the group fails over. Range: 0 to 100 times.
@@ -100,7 +101,7 @@ and stopped in reverse order. There can be at most 64 groups, each with up to 32
 	  *haven standby* work as usual. The group still fails over if its node fails.
 	- *ignore*: only report the failure.
 	- *fence*: power the node off without stopping the group, then fail over. Every node of the group needs a *fence* device. If fencing
-	  fails twice or would cost the quorum, haven acts as for *move*.
+	  fails twice or would leave the cluster without a quorum, haven acts as for *move*.
 	- *standby*: fail over, and put the node in standby so that its other groups leave too. haven never puts the last online node in
 	  standby.
 
@@ -111,7 +112,7 @@ and stopped in reverse order. There can be at most 64 groups, each with up to 32
 	Action to take if the group cannot be stopped. With *block*, the group stays on its node and is not started elsewhere, and the stop is
 	retried. With *reset*, the node resets itself so that the group can start elsewhere. The node asks the kernel for an immediate reset. If
 	that request fails, the watchdog resets the node. The reset also interrupts everything else that runs on the node. With *fence*,
-	another node powers the node off with its *fence* device, unless that would cost the quorum. Default: block.
+	another node powers the node off with its *fence* device, unless that would leave the cluster without a quorum. Default: block.
 
 *load* = _NUMBER_
 	How much of a node's capacity (the *capacity* setting) the group uses while it runs there. *load* and *capacity* must use the same unit,
@@ -144,10 +145,11 @@ and stopped in reverse order. There can be at most 64 groups, each with up to 32
 	afterward (see *reload* in *haven*(8)). Default: none.
 
 *restart-with* = _LIST_
-	Groups whose restart or move also restarts this group. Use this setting for a service that cannot reconnect by itself. It includes the
-	effect of *after*. If group B has *restart-with = A*, B stops before a switchover of A, and as soon as A fails or restarts on its node. B
-	starts again when A has started. B keeps running while its node merely has no contact with A's node, and in maintenance mode. If A has
-	*everywhere = yes*, A must run on every node of B, and B restarts with the instance on its own node. Default: none.
+	Groups whose restart or move also restarts this group. Use this setting for a service that cannot reconnect by itself. This group also
+	starts after the listed groups, as if they were named in *after*. If group B has *restart-with = A*, B stops before a switchover of A,
+	and as soon as A fails or restarts on its node. B starts again when A has started. B keeps running while its node merely has no contact
+	with A's node, and in maintenance mode. If A has *everywhere = yes*, A must run on every node of B, and B restarts with the instance on
+	its own node. Default: none.
 
 *everywhere* = *yes*|*no*
 	With *yes*, the group runs on all nodes in its *nodes* list at the same time, except nodes that are in standby. The group then runs even
@@ -162,10 +164,11 @@ and stopped in reverse order. There can be at most 64 groups, each with up to 32
 	Default: no.
 
 *instances* = _NUMBER_
-	With *everywhere = yes*, runs the group on only this many of its nodes. If an instance is lost, the first idle eligible node in the
-	*nodes* list starts a new one; this requires a quorum. Running instances do not move back. A node without a quorum keeps its instance,
-	so the limit can be exceeded during a network partition. The group's *load* counts on all of its nodes, and other groups cannot name it
-	in *with*. Range: 1 to 16. Default: all nodes.
+	With *everywhere = yes*, runs the group on only this many of its nodes. If an instance is lost, the first eligible node in the *nodes*
+	list that has no instance starts a new one; this requires a quorum. A running instance does not move back when its original node
+	recovers. A node without a quorum keeps its instance, so the limit can be exceeded during a network partition. The group's *load* counts
+	against the capacity of all of its nodes, even those without an instance. Other groups cannot name this group in *with*. Range: 1 to 16.
+	Default: all nodes.
 
 *notify* = _COMMAND_
 	Command that a node runs, as root, when its own state for this group changes, for example from BACKUP to MASTER. This applies to every

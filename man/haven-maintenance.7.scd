@@ -7,7 +7,8 @@ haven-maintenance - maintenance mode for a haven cluster, or for one of its grou
 # DESCRIPTION
 
 In maintenance mode, haven keeps monitoring but does not react to failures, so that you can work on services manually. The mode lasts until
-you turn it off or until _DURATION_ has passed, and survives restarts of the nodes. _TEXT_ is a comment that appears in the status.
+you turn it off or until _DURATION_ has passed, and survives restarts of the nodes. In the commands below, _TEXT_ is a comment that appears
+in the status.
 
 *haven status* shows each group, node and resource that is in maintenance, and *haven health* lists it as a warning.
 
@@ -54,10 +55,11 @@ When maintenance ends, haven looks for manually started resources only on the no
 
 *haven maintenance group* _GROUP_ *on* [_DURATION_] [_TEXT_] | *off*
 
-haven does not start, stop, move or recover the group, even if its node fails. The rules
-and the three exceptions above apply to this group, and all other groups are managed as usual. While the group is assigned to a node,
+haven does not start, stop, move or recover the group, even if its node fails. The rules in *THE WHOLE CLUSTER*, including the three cases
+in which haven still stops resources, apply to this group, and all other groups are managed as usual. While the group is assigned to a node,
 the maintenance includes the groups that must run with it (setting *with*). *haven move* is refused. *haven stop*, *haven start* and
-*haven standby* are recorded, and affect the group when the maintenance ends. *off* also ends the maintenance of a resource of the group.
+*haven standby* are recorded, and affect the group when the maintenance ends. Turning the group's maintenance off also ends the maintenance
+of any single resource in the group.
 
 # ONE NODE
 
@@ -77,9 +79,10 @@ Use this form to stop or restart one resource manually. _RESOURCE_ is the name o
 *process*, *script*, *ocf*, *filesystem* or *nfs* section; promotable agents are not supported. Only one resource of a group can be in
 maintenance at a time.
 
-haven only reports failures of the resource and of the group's health checks. It recovers another resource of the group only if that
-resource is listed later and the resource in maintenance is running. The group does not fail back. Unlike a group in maintenance, it
-still fails over and obeys *haven move*, *haven stop* and *haven standby*, and haven then stops and starts the resource with the group.
+haven reports failures of the resource and of the group's health checks, but does not react to them. If another resource of the group fails,
+haven recovers it only if it is listed after the resource in maintenance, and the resource in maintenance is running. The group does not
+fail back. Unlike a group that is in maintenance as a whole, the group still fails over and obeys *haven move*, *haven stop* and
+*haven standby*, and haven then stops and starts the resource with the group.
 
 # STOPPING HAVEND WHILE RESOURCES KEEP RUNNING
 
@@ -94,21 +97,23 @@ While a node is detached:
 - Its groups are not monitored and do not fail over, even if the node fails. Commands treat the node as if it were in maintenance.
 - The other nodes show the groups in the state *unknown*, and list the problem *node-detached*.
 - The node does not vote, and its watchdog is disarmed. *haven active* reports no active group there, and the node serves no dashboard.
-- Its virtual IPs have no time limit. Nothing restores an address that is removed, for example by a restart of the network.
+- The node's virtual IPs do not expire. Nothing restores an address that is removed, for example by a restart of the network.
 - Do not change the resources of the node's groups in the configuration, and do not rename or remove those groups or the node. The other
   nodes refuse such a reload, and *haven apply* refuses such a change. If the cluster leader loads a file that lacks one of those groups
-  anyway, for example at a restart, it starts no new or stopped group, because that group might use the same resources. *haven status*
-  shows such a group as *blocked*. Restore the missing group and reload. Until then, the node stays detached even if you start havend there.
+  anyway, for example at a restart, the leader starts no new or stopped group. Such a group might be the missing group under a new name, and
+  use the same resources. *haven status* shows such a group as *blocked*. Restore the missing group and reload. Until then, the node stays
+  detached even if you start havend there.
 - Its groups count as started for the settings *after* and *restart-with* of groups on other nodes, even if the node has failed since.
-  An instance of a group with the setting *instances* does not count.
+  The exception is a group with the setting *instances*: its instance on the detached node does not count as started.
 - A group on this node is not restarted, even afterwards, if a group in its *restart-with* setting restarts or moves in the meantime.
 - A group with the setting *instances* might start another instance in place of the one on this node.
 
-The command is refused, and names the cause, unless all of the following are true:
+*haven detach* is refused, and names the cause, unless all of the following are true:
 
 - All nodes are online, can save their state, and run a release that supports the command. Only one node can be detached at a time.
 - The other nodes have a quorum without this node.
-- The cluster does not use *arbiter fence*. After a restart of haven-core, the other node would power this node off to regain its quorum.
+- The cluster does not use *arbiter fence*. With that arbiter, if haven-core restarted on the other node, that node would power the detached
+  node off to regain its quorum.
 - Every group that is assigned to this node is in the state *started*, and no group is moving to or from this node.
 - No group that lists this node has a resource that depends on havend: *postgresql*, *mariadb*, *drbd*, *mirror*, *gluster*, *director*,
   *realserver*, or a promotable OCF agent.
@@ -117,23 +122,24 @@ The command is refused, and names the cause, unless all of the following are tru
   leave the groups running, and therefore needs a power device at the same *level*.
 - The watchdog, if there is one, can be disarmed. havend has a writable cgroup, and is not process 1 of a container.
 
-After the first use, the cluster cannot be downgraded to a release without this feature.
+After the first use of *haven detach*, the cluster cannot be downgraded to a release without this feature.
 
-A small process, *haven-detached*, keeps havend's shared memory in the meantime. Under systemd, that process and the resources' processes
-move from havend.service to a scope unit named haven-detached-_PID_.scope. If havend cannot start, for example because of a
+A small process, *haven-detached*, keeps havend's shared memory while havend is stopped. Under systemd, that process and the resources'
+processes move from havend.service to a scope unit named haven-detached-_PID_.scope. If havend cannot start, for example because of a
 configuration error, the node stays detached. If havend starts but has no quorum, the groups keep running until it has one. If
-*haven-detached* is killed, the *process* resources end, and the next havend stops the other resources before the groups start again.
-If the state directory is lost, the next havend stops all resources before the groups start again. Do not delete _/run/haven_.
-The Debian package and *make uninstall* refuse to remove haven from a detached node; an upgrade is allowed.
+*haven-detached* is killed, the *process* resources end, and the next havend stops the other resources before the groups start again. If the
+state directory is lost, the next havend stops all resources before the groups start again. Do not delete _/run/haven_. The Debian package
+and *make uninstall* refuse to remove haven from a detached node; an upgrade is allowed.
 
 ## If a detached node fails or reboots
 
-The other nodes cannot tell a detached node from a failed one, so the groups stay down until one of the following happens:
+A detached node sends no heartbeats, so the other nodes cannot detect that it has failed. Its groups therefore stay down until one of the
+following happens:
 
 - havend starts on the node again.
 - You run *haven fence* _NODE_. A poison pill (*agent = disk*) does not work on a detached node.
 - You power the node off and run *haven confirm-off* _NODE_. Do not run this command while the machine is on: a detached node sends no
-  heartbeats, so haven cannot check your statement, and the groups would run on two nodes.
+  heartbeats, so haven cannot verify that the node is off, and the groups would run on two nodes.
 
 haven does not fence a detached node automatically.
 

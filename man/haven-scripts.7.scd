@@ -6,65 +6,71 @@ haven-scripts - using haven's commands from scripts and configuration management
 
 # DESCRIPTION
 
-The commands of *haven*(8) can print their result as JSON, report whether they have changed anything, and wait for their effect. See *wait*
-and the option *--wait* of *stop*, *start*, *standby* and *online* in *haven*(8).
+The commands of *haven*(8) can print their result as JSON, report whether they have changed anything, and wait for their effect. For
+waiting, see the command *haven wait*, and the option *--wait* of the commands *stop*, *start*, *standby* and *online* in *haven*(8).
 
 # JSON RESULTS
 
 Every command accepts *--json*. The option does not change the exit status. Some commands have formats of their own; see *OTHER FORMATS*.
-Every other command prints one line when it ends, also after a failure. The exception is a command line that cannot be parsed. The line is an
-object with these members:
+Every other command prints one line when it ends, also after a failure. If the command line cannot be parsed, no JSON is printed. The line
+of output is a JSON object with these members:
 
 *ok*
 	True if the exit status is 0.
 
 *changed*
 	False if the command has changed nothing, for example because it is a query, was refused, or requested the state that was already in
-	effect. True if the command has changed something or might have. A command that sets a time limit always counts as a change, and so does
-	every accepted command if havend is of an older release. A command can fail with *changed* true, for example after a timeout.
+	effect. True if the command has changed something or might have. The value is always true for a command that sets a time limit. If
+	havend is of an older release, the value is true for every command that havend accepts. A command can fail with *changed* true, for
+	example after a timeout.
 
 *text*, *messages*
-	The output that the command prints for people, and an array of the lines that it writes to standard error. Their wording may change.
+	*text* is the human-readable output of the command. *messages* is an array of the lines that the command writes to standard error. Their
+	wording may change.
 
 *error*, *code*
-	Only after a failure: the reason, and an identifier for it. The identifier is one of havend's error codes (see *haven-socket*(7)), or
-	*usage* or *no-daemon* for the exit statuses 2 and 3.
+	Present only after a failure. *error* describes the reason, and *code* is an identifier for that reason. The identifier is one of
+	havend's error codes (see *haven-socket*(7)), or *usage* or *no-daemon* for the exit statuses 2 and 3.
 
 *finished*
-	For *stop*, *start*, *standby* and *online*: whether the requested state has been reached.
+	True if the requested state has been reached. Present for the commands *haven stop*, *haven start*, *haven standby* and *haven online*.
 
-*active* adds the members *active* and *node*. *version* adds *haven* and, if havend is running, *havend*, each with the members *version*
-and *revision*. *token* adds *token*. Before it waits, *invite* prints an additional line with the members *address* and *token*.
+Some commands add members to this object. The command *haven active* adds the members *active* and *node*. The command *haven version* adds
+the member *haven* and, if havend is running, the member *havend*; each is an object with the members *version* and *revision*. The command
+*haven token* adds the member *token*. Before *haven invite* waits for the new node to join, it prints an additional line with the members
+*address* and *token*.
 
-For *run* and *lock*, put *--json* before _COMMAND_. The standard output of _COMMAND_ then goes to standard error, so that standard output
-contains only the object. The additional member *exit_status* is the exit status of _COMMAND_, or null if haven has not tried to start it.
-*changed* is true unless *exit_status* is null. *code* is *command-failed* if _COMMAND_ has failed, *terminated* if the group has left or the
-lock was lost, *conflict* if another node or program has the group or lock, and *not-run* if anything else has prevented the start.
+With *haven run* and *haven lock*, put *--json* before _COMMAND_, the program that haven is to run. The standard output of _COMMAND_ then
+goes to standard error, so that standard output contains only the object. The additional member *exit_status* is the exit status of
+_COMMAND_, or null if haven has not tried to start it. The member *changed* is true unless *exit_status* is null. The member *code* has the
+value *command-failed* if _COMMAND_ has failed, and *terminated* if the group left the node or the lock was lost while _COMMAND_ ran. The
+value is *conflict* if another node or program has the group or lock, and *not-run* if anything else has prevented _COMMAND_ from starting.
 
 # OTHER FORMATS
 
 The following commands print the JSON that their manual pages describe, and report errors on standard error.
 
 *status*, *health*, *watch*, *events*, *checks*, *lvs*, *prove*, *agents*, *files*, *disk show*, *disk measure*, *apply --list*, *report*
-	These queries do not change the cluster, and have no member *changed*. *agents --try* and *files* with *--force*, *--accept-loss* or
-	*--receiver* print the object that is described above.
+	These commands do not change the cluster, and their output has no member *changed*. The exceptions are *haven agents --try*, and
+	*haven files* with *--force*, *--accept-loss* or *--receiver*, which print the object that *JSON RESULTS* describes.
 
 *apply*, *rotate-key*
-	One object with the member *changed*.
+	These commands print one object, which has the member *changed*.
 
 *database*
-	One object per line. Except for *database status*, the last line has the member *changed*. It is true even after a failure, because some
-	steps might have been taken.
+	*haven database* prints one object per line. Except with *haven database status*, the last object has the member *changed*. That member
+	is true even after a failure, because the command might have completed some of its steps.
 
 *mirror*
-	One object per line, each with the member *changed*. It is true for a file that was restored or repaired, and for a summary that counts
-	such a repair. The command has changed something if any line says so.
+	*haven mirror* prints one object per line, each with the member *changed*. That member is true in the line for a file that was restored
+	or repaired, and in a summary line that counts such a repair. The command has changed something if *changed* is true in any line.
 
 # REPEATING A COMMAND
 
-A command that requests a state can be repeated safely. If there is nothing to undo, *enable*, *unlock*, *confirm* and *mirror restore*
-change nothing and exit with status 1. Use *--if-missing* to repeat *init* and *keygen*. Each call of *run*, *lock*, *restart*, *drill*,
-*fence*, *rotate-key*, *keygen --rotate*, *database restart*, *database rebuild*, *agents --try* and *move* without a _NODE_ acts again.
+A command that requests a state, such as *haven stop*, can be repeated safely. If the commands *enable*, *unlock*, *confirm* and
+*mirror restore* find nothing to do, they change nothing and exit with status 1. To repeat *haven init* or *haven keygen* without an error,
+use the option *--if-missing*. The following commands perform their action again each time that you run them: *run*, *lock*, *restart*,
+*drill*, *fence*, *rotate-key*, *keygen --rotate*, *database restart*, *database rebuild*, *agents --try*, and *move* without a _NODE_.
 
 # EXAMPLES
 

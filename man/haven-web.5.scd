@@ -52,8 +52,9 @@ The *web* { } section has no name and may appear once. Changes to this section t
 	only the health check paths, which report whether a node or a group is healthy. At most 16 entries. Default: none.
 
 *trust-local* = *yes*|*no*
-	Whether clients on the node itself are trusted. Any local user can then read the status over HTTP, regardless of the *viewers* setting
-	in *haven.conf*(5). A request that has a *Forwarded*, *X-Forwarded-\**, *X-Real-IP* or *Via* header never counts as local. Default: yes.
+	Whether clients on the node itself are treated as if they were listed in *trusted*. With *yes*, any local user can read the status over
+	HTTP, regardless of the *viewers* setting in *haven.conf*(5). A request that has a *Forwarded*, *X-Forwarded-\**, *X-Real-IP* or *Via*
+	header never counts as local. Default: yes.
 
 *proxies* = _LIST_
 	Addresses and networks from which reverse proxies connect. See *REVERSE PROXIES*. At most 16 entries. Default: none.
@@ -151,16 +152,16 @@ to clients with an API token.
 */live*
 	A live stream of status updates and cluster events, in the server-sent events format. The stream carries the same data that a program
 	gets by sending the *watch* and *events* requests to havend's control socket; see *haven-socket*(7). Up to 64 clients can be connected
-	at a time. A stream that requires a login ends when that login ends.
+	at a time. If a client had to log in to open the stream, the stream ends when that login session ends.
 
 # API TOKENS
 
 A program authenticates with the header *Authorization: Bearer* _TOKEN_. Create the token with *haven token* (see *haven*(8)). To revoke a
 token, delete its line from the users file. Tokens are accepted only over TLS. An unknown token results in status *401*.
 
-To give a command, send a request object of *haven-socket*(7) with the method *POST* to the path */order*. The commands that the dashboard
-offers are accepted. The response has status 200 and contains the response object of havend, whose member *ok* tells whether the command was
-accepted. A read-only account gets status *403*.
+To give a command, send a *POST* request to the path */order*. The body is a JSON request object, as described in *haven-socket*(7). The
+commands that the dashboard offers are accepted. The response has status 200 and contains the response object of havend, whose member *ok*
+tells whether the command was accepted. A read-only account gets status *403*.
 
 ```
 curl -H "Authorization: Bearer $TOKEN" -d '{"command": "move", "group": "web", "node": "beta"}' https://alpha:6943/order
@@ -168,14 +169,15 @@ curl -H "Authorization: Bearer $TOKEN" -d '{"command": "move", "group": "web", "
 
 # REVERSE PROXIES
 
-List the address of every reverse proxy in *proxies*. haven-web cannot recognize a proxy on the node itself that is not listed and adds no
-headers. *All clients of such a proxy count as local and can read the status*, unless *trust-local* is *no*.
+List the address of every reverse proxy in *proxies*. If a proxy runs on the node itself, is not listed and adds no forwarding headers,
+haven-web cannot distinguish it from a local client. *All clients of such a proxy count as local and can read the
+status*, unless *trust-local* is *no*.
 
-A request from a listed address never counts as local. haven-web takes these facts from its headers:
+A request from an address in *proxies* never counts as local. haven-web reads the following headers of such a request:
 
 *X-Forwarded-For*
-	The address of the client, which is compared with *trusted* and written to the log. The last address that is not in *proxies* applies.
-	Without this header, the client is not trusted.
+	The address of the client, which is compared with *trusted* and written to the log. If the header lists several addresses, haven-web
+	uses the last one that is not in *proxies*. Without this header, the client is not trusted.
 
 *X-Forwarded-Proto*
 	With the value *https*, logins and API tokens are accepted even though the proxy connects over plain HTTP. If that connection crosses a
@@ -187,8 +189,8 @@ A request from a listed address never counts as local. haven-web takes these fac
 The proxy must set *X-Forwarded-For* and *X-Forwarded-Proto* in every request, because it would otherwise pass on values that the client has
 chosen. Any process that can connect from a listed address can set these headers too.
 
-The dashboard uses relative URLs, so it works under any path that ends with a slash. The proxy must remove that path from the request, and
-must not buffer the response of */live*. nginx turns off buffering for that response automatically.
+The dashboard uses relative URLs, so the proxy can publish it under any path prefix that ends with a slash. The proxy must remove that
+prefix from the request, and must not buffer the response of */live*. nginx turns off buffering for that response automatically.
 
 # LOGGING
 

@@ -75,7 +75,7 @@ _leader_ is the node that makes decisions for the cluster; the leader is not nec
 	- *node* _NODE_ *online*: the node is reachable and not in standby.
 	- *node* _NODE_ *standby*: the node is in standby, and all groups have finished stopping there.
 	- *node* _NODE_ *offline*: the node sends no heartbeats.
-	- *quorum*: no further condition.
+	- *quorum*: this node has quorum; nothing else is required.
 	- *healthy*: *haven health* would exit with status 0.
 
 *events* [_GROUP_|_NODE_] [*-f*|*--follow*] [*--json*] [*-n*|*--count* _NUMBER_]
@@ -107,9 +107,10 @@ _leader_ is the node that makes decisions for the cluster; the leader is not nec
 	the check has no result yet; it does not mean that the check has failed. If another node runs the checks of a *watch* section, the
 	output shows the age and the text of a result only for failures.
 
-	With *--json*, the array *others* has the checks of the other nodes and of the groups that run there, which the dashboard shows too. Each
-	element has the members *node*, *group* (null for a check of the node), *name*, *state*, *age_us* and *text* (only for a failure). The
-	state is *unknown* if the node is offline, or runs a release that does not share its results.
+	With *--json*, the output includes the array *others*, which lists the health checks of the other nodes and of the groups that run
+	there. The dashboard also shows these checks. Each element has the members *node*, *group* (null for a check of the node), *name*,
+	*state*, *age_us* and *text* (only for a failure). The state is *unknown* if the node is offline, or runs a release that does not share
+	its results.
 
 *checks* *--try* _CHECK_ [*--json*]
 	Runs a health check once and prints the result. _CHECK_ is written as described in *haven-checks*(7). havend need not be running. The
@@ -246,12 +247,12 @@ takes two to four bytes).
 	services might still be stopping or starting. With *--wait*, *haven stop* returns when the group has stopped.
 
 	*--timeout* limits the wait, and implies *--wait*. Default: 10m. The exit status is 1 if the time expires, or as soon as it is clear
-	that an operator must act, for example because a resource has failed or maintenance mode is on. The request stays in effect in both
-	cases.
+	that an operator must act, for example because a resource has failed or maintenance mode is on. In both cases, only the wait ends: the
+	requested stop, start or change of the standby state is not canceled.
 
 *start* _GROUP_ [*-w*|*--wait*] [*--timeout* _DURATION_]
-	Allows a stopped group to run again. With *--wait*, the command returns when the group has started. The command fails if the group is
-	not stopped but has failed; use *haven clear* in that case.
+	Allows a stopped group to run again. With *--wait*, the command returns when the group has started. If the group is down because it has
+	failed, and not because you stopped it, *haven start* fails; use *haven clear* instead.
 
 *clear* _GROUP_
 	Clears the recorded failures of the group, so that the nodes on which it failed are eligible to run it again. The command also cancels
@@ -268,7 +269,7 @@ takes two to four bytes).
 *online* _NODE_ [*-w*|*--wait*] [*--timeout* _DURATION_]
 	Allows a node in the standby state to run groups again. With *--wait*, the command returns when the node is online and the groups that
 	return to it immediately have finished starting. The command does not wait for a delayed failback, such as the failback to a node
-	on which havend has just started. Use *haven wait group* _GROUP_ *started on* _NODE_ for that.
+	on which havend has just started. Use *haven wait group* _GROUP_ *started on* _NODE_ to wait for such a failback.
 
 *fence* _NODE_ [*-y*, *--yes*]
 	Makes the leader power off the node through its fence devices (see *haven-fencing*(5)), and waits until a status query confirms that the
@@ -361,9 +362,9 @@ takes two to four bytes).
 	database server, see *haven-database*(8).
 
 	As during a reload, haven also restarts the resources that are listed after _RESOURCE_, and the dependent groups on the same node. Virtual
-	IPs stay up. Groups that name _GROUP_ in their *restart-with* setting restart on any node. The restart does not count toward the group's
-	*restart* limit. If the resource does not stop or does not start again, the command reports the error, and haven handles it like any
-	other failure. The command is refused if a resource that it would stop is in maintenance.
+	IPs stay up. Groups that name _GROUP_ in their *restart-with* setting are restarted too, regardless of the node on which they run. The
+	restart does not count toward the group's *restart* limit. If the resource does not stop or does not start again, the command reports
+	the error, and haven handles it like any other failure. The command is refused if a resource that it would stop is in maintenance.
 
 ## Adding and removing nodes
 
@@ -443,9 +444,9 @@ the quorum disk with the new key.
 	the output states how haven makes sure that a failed node has stopped writing, for example by fencing. The output also states whether
 	the failover is automatic, or whether an operator must first confirm that the node is off.
 
-	If a group cannot run, the groups that name it in *after* cannot start, and those that name it in *restart-with* stop. With *--json*, a
-	group with *everywhere = yes* lists the nodes that run it in *instances*, and a replicated group lists its other online nodes in
-	*replicas*.
+	The simulation takes dependencies into account. If group A cannot run, groups with *after = A* cannot start, and groups with
+	*restart-with = A* stop. In the output of *--json*, a group with *everywhere = yes* has the member *instances*, which lists the nodes
+	that run the group. A replicated group has the member *replicas*, which lists the group's online nodes other than the active node.
 
 	The exit status is 1 if a group cannot run on any node, either in the healthy cluster or after the failure of a single node.
 
@@ -480,9 +481,9 @@ the quorum disk with the new key.
 	Converts Pacemaker resources, groups, clones, constraints and fence devices. _FILE_ is a _cib.xml_, the output of *crm configure show*,
 	or a script of *crm configure* commands. The generated configuration uses the same resource agents (see *haven-agents*(5)). The
 	exception is DRBD: a DRBD resource becomes a *drbd* section in the group that uses the disk. The node addresses are read from
-	_corosync.conf_, the DRBD disk settings from DRBD's _NAME.res_, and the devices of sbd from its file _sbd_. If you do not name these files
-	on the command line, haven reads the ones that are installed on this machine. If Pacemaker runs on Heartbeat, also name _ha.cf_, which
-	contains the ping targets.
+	_corosync.conf_, the DRBD disk settings from DRBD's _NAME.res_, and the SBD fencing disks from the configuration file _sbd_. If you do
+	not name these files on the command line, haven reads the ones that are installed on this machine. If Pacemaker runs on Heartbeat, also
+	name _ha.cf_, which contains the ping targets.
 
 	For a two-node cluster that uses fencing, the generated configuration uses the fence devices as the quorum tiebreaker (*arbiter fence*).
 	Secret parameters of fence agents, such as passwords, are never written to standard output. With *-o*, haven includes these secrets and
