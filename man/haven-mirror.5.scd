@@ -24,8 +24,8 @@ files after the failover, the changed files are set aside (quarantined) when tha
 
 Each file is replaced atomically on a replica, except that appends and changes of attributes are applied in place. Renaming a file or
 directory copies no content. Permissions, owners, timestamps, links, ACLs and user extended attributes are replicated with
-the file. Changes that span several files are not applied atomically, so a mirror cannot replicate a database other than SQLite. For these, see
-*haven-databases*(5).
+the file. Changes that span several files are not applied atomically, so a mirror cannot replicate a database other than SQLite. To
+replicate other databases, see *haven-databases*(5).
 
 At most 64 extended attributes and ACLs of a file are replicated, with at most 32 KiB in all. A file whose attribute names alone exceed 8 KiB
 is replicated without attributes. haven does not report attributes that exceed these limits.
@@ -57,9 +57,9 @@ User and group IDs must be the same on all nodes, unless you set *owners = name*
 	have missed a change, and also counts the replicas as lagging. If the kernel cannot notify haven of changed files, haven finds changes
 	only by scanning the directory. The time since the last full scan then counts as replication lag. haven replicates a continuously
 	growing file, such as a log, at intervals and not after every write. The interval is ten times as long as haven last needed to read the
-	file, and at least one second. If a server keeps its log open for appending, haven usually reads only the new part. A log that is
-	opened for each write is read completely, which increases the replication lag. Rotate such logs before they reach a gigabyte, or
-	increase the *loss* setting.
+	file, and at least one second. If a server keeps its log open for appending, haven usually reads only the new part. If a program reopens
+	its log for each write, haven reads the whole log each time, which increases the replication lag. Rotate such logs before they reach a
+	gigabyte, or increase the *loss* setting.
 
 	While a program is still writing a new file of one megabyte or more, the replicas do not immediately count as lagging for lack of that
 	file. The missing file begins to add to the lag when the program closes it, or after ten seconds, whichever comes first.
@@ -87,29 +87,31 @@ User and group IDs must be the same on all nodes, unless you set *owners = name*
 	8 kB in total are allowed. Default: none.
 
 *scrub* = _TIME_
-	The interval between the starts of two background verifications of the files (see *VERIFICATION*). The first one starts within ten
-	minutes. Range: 1s to 365d, or *off*. Default: 7d.
+	The interval between the starts of two background verifications of the files (see *VERIFICATION*). The first verification starts within
+	ten minutes. Range: 1s to 365d, or *off*. Default: 7d.
 
 *scrub-rate* = _NUMBER_
-	The number of bytes per second that the background verification reads, or 0 for no limit. Opening a file counts as 16K.
-	Default: 10M.
+	The number of bytes per second that the background verification reads, or 0 for no limit. Each file that is opened counts as 16K toward
+	this limit. Default: 10M.
 
 *keep-deleted* = _TIME_
 	The time for which replicas keep deleted files, so that *haven mirror restore* can bring them back; see *COMMANDS*. Renamed files and
 	the old contents of overwritten files are not kept. Range: 1s to 365d, or *off*. Default: 1d.
 
 *keep-deleted-size* = _NUMBER_
-	The space, in bytes, that deleted files can use on each replica. The files of one user below one top-level directory form a share, and
-	the largest share loses its oldest files first. haven distinguishes 1024 shares by a hash, so two shares occasionally count as one. A
-	file is not kept if it is larger than the limit, or if it would fit only by reducing another share to less than the file's size.
-	Kept files are also removed while less than 5% of the file system's space (at most 8 GiB) or inodes
-	is free, and when replication needs the space. Default: 1G.
+	The space, in bytes, that deleted files can use on each replica. haven counts the space separately for the files of each user in each
+	top-level directory. Such a set of files is called a share. When the limit is reached, haven first removes the oldest files of the
+	largest share. Shares are assigned to 1024 counters by a hash, so two shares occasionally count as one. A deleted file is not kept if it
+	is larger than the limit, or if making room for it would leave another share with less space than this one file takes. Kept files are
+	also removed while less than 5% of the file system's space (at most 8 GiB) or inodes is free, and when replication needs the space.
+	Default: 1G.
 
 *on-change* = _COMMAND_
-	A command that runs as root on each replica and receiver after it has applied changes, with the directory in *HAVEN_MIRROR* and the
-	server's name in *HAVEN_NODE*. Only one run is active at a time, and a run is killed after five minutes. A failed run is repeated after
-	10 seconds, and then at growing intervals of up to ten minutes. On a node, a failure raises the problem *mirror-on-change-failed*. On a
-	receiver, it appears in the log and in *systemctl status haven-mirror*. Default: none.
+	A command that runs as root on each replica and receiver after that server has applied changes. The environment variable *HAVEN_MIRROR*
+	contains the directory, and *HAVEN_NODE* contains the server's name. Only one run is active at a time, and a run is killed after five
+	minutes. A failed run is repeated after 10 seconds, and then at growing intervals of up to ten minutes. On a cluster node,
+	*haven health* reports a failure as *mirror-on-change-failed*. On a receiver, the failure appears in the log and in *systemctl status
+	haven-mirror*. Default: none.
 
 *on-change-delay* = _TIME_
 	The time without further changes after which the *on-change* command runs. If the changes never pause, the command runs after 15 times
@@ -117,18 +119,19 @@ User and group IDs must be the same on all nodes, unless you set *owners = name*
 
 *owners* = _KEYWORD_
 	Whether the owner and group of a file are replicated by *number* or by *name*. With *number*, files have the same IDs on all nodes,
-	and *haven health* reports a user or group that owns files and has another ID on a replica, or is missing there. With *name*, each
-	replica uses its own ID for the name, also in ACLs. An ID that has no name on the primary is replicated unchanged. The same applies
-	to a name that does not exist on the replica, and *haven health* reports that name. After you create or renumber a user, the replica
-	corrects its files. With *name*, replication pauses if a user or group is seen for the first time and the name service does not answer.
-	With *number*, at most 65536 IDs are compared. With *name*, if files use more IDs than that, a name that is later given to one of the
-	further IDs might take effect only when the replica reconnects. Default: number.
+	and *haven health* reports a user or group that owns files and has a different ID on a replica, or is missing there. With *name*, each
+	replica uses its own ID for the name, also in ACLs. An ID that has no name on the primary is replicated unchanged. The ID also stays
+	unchanged if its name does not exist on the replica, and *haven health* reports that name. After you create or renumber a user, the
+	replica updates the IDs of the affected files. With *name*, replication pauses if haven has to look up a user or group for the first
+	time and the name service (such as LDAP) does not answer. With *number*, haven compares at most 65536 IDs between the nodes. With
+	*name*, if the files use more than 65536 IDs and you later create a user or group for an ID beyond that limit, a replica might apply the
+	new name only when it reconnects. Default: number.
 
 *security-attributes* = _KEYWORD_
 	Whether to *report* or to *replicate* extended attributes in the _security_ namespace, such as SELinux labels and Samba's
 	_security.NTACL_. With *report*, replicas do not receive these attributes, *haven health* reports a problem, and *haven mirror list*
-	shows up to 1000 of the files. File capabilities are always replicated. _security.ima_, _security.evm_ and the attributes of symbolic
-	links are never replicated. Default: report.
+	shows up to 1000 of the files that have such attributes. File capabilities are always replicated. _security.ima_, _security.evm_ and the
+	attributes of symbolic links are never replicated. Default: report.
 
 *start-timeout* = _TIME_
 	Time allowed for a node to become the primary. A start that takes longer is treated as failed. In a switchover, haven waits for the
@@ -228,8 +231,8 @@ GlusterFS traffic is not encrypted. Give the nodes a private network, and block 
 	volume is created. Default: no.
 
 *options* = _TEXT_
-	Additional mount options, separated by commas (see *mount.glusterfs*(8)). Use _acl_ to enable POSIX ACLs. After a change, a reload
-	unmounts and mounts the volume. Default: none.
+	Additional mount options, separated by commas (see *mount.glusterfs*(8)). Use _acl_ to enable POSIX ACLs. If you change this setting,
+	*haven reload* unmounts the volume and mounts it again. Default: none.
 
 *monitor-interval* = _TIME_
 	The interval between health checks. A check that finds a new fault is repeated after at most 15s, to confirm the fault.
@@ -251,8 +254,8 @@ Run *haven mirror* as root on any node of the mirror's group. _PATH_ is a mirror
 _PATH_, an operation applies to all mirrors. The exit status is 1 if the operation fails or a node does not answer, and 3 if this machine
 does not run the mirror. With *--json*, each line of output is one JSON object with the members *mirror* and *changed* (see
 *haven-scripts*(7)). If a file name is not printable
-UTF-8, *path* has a printable form, and *path_hex* has the exact bytes. The command uses a socket in the directory of havend's control
-socket, so specify *-s* if havend runs with *--run-dir*.
+UTF-8, the member *path* contains a printable form of the name, and *path_hex* contains the exact bytes. The command uses a socket in the
+directory of havend's control socket, so specify *-s* if havend runs with *--run-dir*.
 
 *haven mirror list* [_PATH_...] [*--json*]
 	Lists the files that are not replicated, with the node and the reason. A file is *pending* if it will be replicated without
@@ -260,10 +263,10 @@ socket, so specify *-s* if havend runs with *--run-dir*.
 	*state*, *node*, *path*, *reason* and *since* (seconds since 1970, or null).
 
 *haven mirror wait* [_PATH_...] [*--timeout* _DURATION_] [*--json*]
-	Waits until all nodes and receivers have on disk everything that was written to the mirror before the call. _PATH_ only selects the
-	mirror. The primary first scans the whole directory. The command fails after _DURATION_ (default: 5m), if a replica is disconnected for
-	10 seconds, or if the primary changes. It does not wait for skipped files or for the *on-change* command. The JSON members are *node*,
-	*current* and *text*.
+	Waits until all nodes and receivers have on disk everything that was written to the mirror before the call. _PATH_ selects the mirror,
+	but the command always waits for all files of that mirror. The primary first scans the whole directory. The command fails if _DURATION_
+	(default: 5m) expires, if a replica is disconnected for 10 seconds, or if the primary changes. It does not wait for skipped files or for
+	the *on-change* command. The JSON members are *node*, *current* and *text*.
 
 *haven mirror deleted* [_PATH_...] [*--since* _DURATION_] [*--json*]
 	Lists the deleted files that the nodes keep, with the time of the deletion, the size and the node. *--since* selects the files that were
@@ -276,13 +279,15 @@ socket, so specify *-s* if havend runs with *--run-dir*.
 	never overwritten. The command fails if nothing was restored, if a file could not be restored, or if a node did not answer. The JSON
 	members are *path*, *node*, *state* (*restored*, *exists* or *failed*) and *reason*.
 
-	A missing parent directory gets the attributes that it had when the file was deleted. If no node knows them, only root can enter the
-	new directory, and the command says so.
+	A missing parent directory is created with the attributes that it had when the file was deleted. If no node has recorded these
+	attributes, the new directory is accessible only to root, and the command reports this.
 
-	With *owners = name*, a file returns to the users and groups whose names it had when it was deleted. The file is not restored if such a
-	name does not exist on the primary, if an ID that had no name has one now, or if the ID on the replica stood for two different owners.
-	In that case, create the user or group, or copy the file manually from the node that *haven mirror deleted* shows. That node keeps the
-	files of _/srv/www_ in _/srv/.haven/www/deleted_, or in _/srv/www/.haven/deleted_ if the directory is a mount point or a subvolume.
+	With *owners = name*, haven records the names of a file's users and groups when the file is deleted, and restores the file with the IDs
+	that these names have now. The file is not restored if a recorded name does not exist on the primary, or if an ID that had no name at
+	the deletion has one now. Nor is it restored if the replica used the file's ID for two different owners on the primary, because the
+	owner is then ambiguous. In these cases, create the user or group, or copy the file manually from the node that *haven mirror deleted*
+	shows. That node keeps the files of _/srv/www_ in _/srv/.haven/www/deleted_, or in _/srv/www/.haven/deleted_ if the directory is a mount
+	point or a subvolume.
 
 *haven mirror verify* [_PATH_...] [*--repair*] [*--json*]
 	Compares the files of all nodes by checksum. *--repair* replaces damaged files. See *VERIFICATION*.
@@ -330,15 +335,16 @@ haven cannot make the directory read-only on a replica if another file system is
 link. If a program changes files on such a writable replica, haven moves the changed files to a quarantine directory (see *QUARANTINED
 FILES*).
 
-A program that starts on a replica can keep the read-only mount after the node has become the primary. If the program is a systemd service
-that names the directory, or a path in it, in *ReadWritePaths=* or *BindPaths=*, haven restores its write access with *systemctl bind* just
-after the promotion. This requires systemd 248. haven does not do so if the new mount would hide another mount or lift *NoExecPaths=*.
+A program that was started while the node was a replica might still see the read-only mount after the node has become the primary. If the
+program is a systemd service that lists the directory, or a path in it, in *ReadWritePaths=* or *BindPaths=*, haven restores the service's
+write access with *systemctl bind* just after the promotion. This requires systemd 248. haven does not do so if the new mount would hide
+another mount or override a *NoExecPaths=* restriction.
 
-haven does not change the bind mounts of containers and other programs, because it cannot tell which of them are meant to be read-only. A
-program whose working directory is in the mirrored directory can write, but _getcwd_(3) fails. *haven health* names such a program on the
-primary, even if its mount is meant to be read-only. Restart the program. To avoid the problem, make the program a resource of the group. If
-the program must run on all nodes, name the parent directory in *ReadWritePaths=*, or bind the parent directory with the propagation
-_rslave_.
+haven does not change the bind mounts of containers and other programs, because it cannot tell which of them are meant to be read-only. If a
+program's working directory was in the mirrored directory before the promotion, the program can write afterwards, but its calls to
+_getcwd_(3) fail. On the primary, *haven health* reports each program that has either problem, even if the program's mount is meant to be
+read-only. Restart the program. To avoid the problem, make the program a resource of the group. If the program must run on all nodes, list
+the parent directory in *ReadWritePaths=*, or bind-mount the parent directory with the mount propagation _rslave_.
 
 # EXCLUDED PATHS
 
@@ -352,15 +358,18 @@ exclude = "/var/cache/\*"
 - A pattern with a slash at the beginning or in the middle is relative to the mirrored directory. Any other pattern matches a name at
   any depth.
 - A pattern that ends with a slash matches only directories.
-- An asterisk, a question mark and a set such as [a-z] match within one name. Two asterisks between slashes match any number of directories.
-- A leading exclamation mark includes a path again, unless a directory above the path is excluded. The last matching pattern decides.
+- An asterisk, a question mark and a set such as [a-z] match within one path component. Two asterisks between slashes match any number of
+  directories.
+- A leading exclamation mark includes a path that an earlier pattern excluded, unless a directory above the path is excluded. The last
+  matching pattern decides.
 
 An excluded directory is not created on the replicas. If an application needs the directory after a failover, exclude only its contents,
 as in the example. Like the rest of the mirrored directory, excluded paths are read-only on the replicas.
 
 When you add a pattern, each node keeps the matching files that it has. When you remove a pattern, the primary's files are replicated, and
-different files on the replicas are quarantined. A replica cannot take over until it has received these files. While the patterns of two
-nodes differ, a replica leaves a path alone if either its own patterns or the primary's patterns exclude the path.
+the replicas quarantine their own files where these differ. A replica cannot take over until it has received the files that are no longer
+excluded. While the patterns of two nodes differ, a replica neither updates nor deletes a path if either its own patterns or the primary's
+patterns exclude the path.
 
 If a directory is deleted or renamed on the primary, a replica keeps the directory as long as it contains excluded files. If the directory
 or the excluded path is replaced by a file that is not excluded, the replica quarantines the excluded files.
@@ -388,48 +397,49 @@ a btrfs subvolume, _.haven_ is inside the mirrored directory instead. *haven fil
 # VERIFICATION
 
 Every node and receiver records the checksum of each file in its manifest (file index). A background scrub reads all files from the disk,
-compares them with these checksums, and repairs the mismatches. The scrub continues where it was after a restart. *haven mirror verify* does
-the same at once, but repairs only with *--repair*. Files that are being written are skipped.
+compares them with these checksums, and repairs the mismatches. After a restart, the scrub resumes where it stopped. *haven mirror verify*
+runs the same check immediately, but repairs files only with *--repair*. Files that are being written are skipped.
 
 The command verifies the nodes one after another at full speed, the primary first. Receivers are verified only by their scrub. The exit
-status is 0 only if every node was verified and no difference remains. With *--json*, each object has *node* and *type*. The type *file* has
-*path*, *state*, *reason* and *repaired*. The type *summary* has *primary*, *files*, *bytes*, *skipped*, *mismatches*, *repaired*,
-*compared* (false if a replica was not connected), *missing* (files that a replica has not received) and *last_scrub* (seconds since 1970,
-or 0).
+status is 0 only if every node was verified and no difference remains. With *--json*, each object has the members *node* and *type*. An
+object of type *file* also has *path*, *state*, *reason* and *repaired*. An object of type *summary* also has *primary*, *files*, *bytes*,
+*skipped*, *mismatches*, *repaired*, *compared* (false if a replica was not connected), *missing* (files that a replica has not received)
+and *last_scrub* (seconds since 1970, or 0).
 
-A repair always quarantines the version that it replaces. Until a file is repaired, *haven health* and *haven mirror list* name it, and its
-content is not replicated. A mismatch has one of these states:
+A repair always quarantines the version that it replaces. Until a file is repaired, *haven health* and *haven mirror list* report it, and
+its content is not replicated. A mismatch has one of these states:
 
 *damaged*, *unreadable*
-	The content has changed on ext4 or XFS without a write, or the disk reports an error. A replica fetches the file from the primary, and
-	the primary fetches it from a node that has an intact copy. If there is no intact copy, restore the file from a backup. To accept the
-	content as it is, copy the file on the primary and rename the copy to the original name.
+	The content has changed on ext4 or XFS although no program wrote to the file, or the disk reports an error. A replica fetches the file
+	from the primary, and the primary fetches it from a node that has an intact copy. If there is no intact copy, restore the file from a
+	backup. To accept the content as it is, copy the file on the primary and rename the copy to the original name.
 
 *unrecorded*
 	The checksums of btrfs prove that the file is intact, so the manifest is wrong. Earlier releases could confuse two files in different
-	subvolumes, and then replicated the content of the wrong one. The primary replicates such a file again. A replica that has such a file
-	was the primary earlier, and probably has the right version, so the scrub does not replace it. To keep that version, copy it to the
-	primary. To keep the primary's version, run *haven mirror verify --repair*.
+	subvolumes, and then replicated the content of the wrong one. The primary replicates such a file again. If a replica has a file in this
+	state, that node was the primary earlier and probably has the correct version. The scrub therefore does not replace the file. To keep
+	that version, copy it to the primary. To keep the primary's version, run *haven mirror verify --repair*.
 
 *ambiguous*
-	The file is either damaged or was written without a new timestamp. This state applies if a process has the file open for writing, on
-	btrfs without data checksums, on ext4 with 128-byte inodes, and on other file systems. A replica is repaired from the primary. On the
-	primary, you must decide: *touch* the file to replicate its content, or overwrite it with the copy from a replica.
+	The file is either damaged or was written without a new timestamp. haven cannot distinguish the two causes if a process has the file
+	open for writing. Nor can it do so on btrfs without data checksums, on ext4 with 128-byte inodes, or on file systems other than ext4,
+	XFS and btrfs. A replica is repaired from the primary. On the primary, you must decide: *touch* the file to replicate its content, or
+	overwrite it with the copy from a replica.
 
-A change of permissions, owner or name makes the primary read a file again. On Linux 5.17 and later, the primary recognizes damage at that
-moment, because the kernel has reported no write. Without that evidence, the content is replicated, and the replicas quarantine their
-versions if the permissions or the owner have changed too. If a program writes to or touches a file whose damage has not been found yet,
-haven cannot tell the damage from the change, and replicates both.
+A change of permissions, owner or name makes the primary read a file again. On Linux 5.17 and later, the primary can tell from kernel
+notifications that no program wrote to the file, and therefore recognizes changed content as damage. If the primary cannot rule out a write,
+it replicates the changed content. The replicas then quarantine their versions if the permissions or the owner have changed too. If a
+program writes to or touches a file whose damage has not been found yet, haven cannot tell the damage from the change, and replicates both.
 
-If a program changes a file that is known to be damaged, the new content is replicated, and the replicas quarantine their versions. The same
-applies if such a file is deleted, or if the old part of a large log changes while programs only append to it. Replication pauses for one
-full scan in these cases.
+If a program changes a file that is known to be damaged, the new content is replicated, and the replicas quarantine their versions. The
+replicas also quarantine their versions if such a file is deleted, or if the old part of a large log changes while programs only append to
+it. Replication pauses for one full scan in these cases.
 
 A repair on the primary is undone if a program changes the file or opens it for writing at the same moment. In the rare case that a program
-writes to the version that is being taken out of the directory, that version is quarantined with the write.
+writes to the version that haven is just removing from the directory, that version is quarantined, including the newly written data.
 
-A damaged manifest is rebuilt from the files, without a failover and without a new copy. If the manifest was the primary's, the replicas
-quarantine every file that differs from the primary's. Files that were found damaged remain marked as damaged.
+A damaged manifest is rebuilt from the files, without a failover and without copying the files again. If the manifest was the primary's, the
+replicas quarantine every file that differs from the primary's. Files that were found damaged remain marked as damaged.
 
 # MANUAL RECOVERY
 
@@ -442,10 +452,10 @@ from the primary again.
 
 ## Deployments with rsync or tar
 
-*rsync -X* and *tar --xattrs* can remove or overwrite the extended attribute. While havend runs, haven restores the attribute at once. If the
-attribute was removed while havend was stopped, haven restores it provided that the directory has the same file system, inode and creation
-time. If _.haven_ is inside the mirrored directory, *rsync --delete* removes it. haven creates it again, but the files that were kept in it
-are lost, so use *--exclude=/.haven*.
+*rsync -X* and *tar --xattrs* can remove or overwrite the extended attribute that marks the mirrored directory. While havend runs, haven
+restores the attribute at once. If the attribute was removed while havend was stopped, haven restores it provided that the directory has the
+same file system, inode and creation time. If _.haven_ is inside the mirrored directory, *rsync --delete* removes it. haven creates _.haven_
+again, but the quarantined and deleted files that it contained are lost. To prevent this, run rsync with *--exclude=/.haven*.
 
 ## Replacing the whole directory
 
@@ -498,7 +508,7 @@ A directory counts as a PostgreSQL data directory if it contains the file _PG_VE
 a MariaDB data directory if it contains the file _ibdata1_ and the directory _mysql_. Paths of more than 4095 bytes, counted from the
 mirrored directory, are skipped too. There is no other limit on the depth of directories. *haven mirror list* shows each skipped path.
 
-A program that truncates a file and then rewrites it exposes the incomplete file, and haven can replicate that state. To replace a file
+If a program truncates a file and then rewrites it, haven might replicate the file while it is incomplete. To replace a file
 atomically, write a new file and rename it.
 
 File flags (*chattr*(1)) are not replicated. If the immutable or append-only flag keeps a replica from applying a change, haven removes the
@@ -506,14 +516,15 @@ flag on that replica and logs a warning.
 
 Hard links between symbolic links are replicated as separate symbolic links.
 
-btrfs subvolumes inside the directory are replicated as ordinary directories, and project IDs are not replicated. Subvolumes and project IDs
-that exist on a replica are kept. Updates in them are slower, and briefly use a temporary name that begins with _.haven-_.
+btrfs subvolumes inside the directory are replicated as ordinary directories, and the project IDs used for quotas are not replicated.
+Subvolumes and project IDs that exist on a replica are kept. Updating a file in such a subvolume or project is slower, and briefly uses a
+temporary name that begins with _.haven-_.
 
-An SQLite database is replicated as one file in a committed state, without its _-wal_, _-shm_ and _-journal_ files. Other files with these
-names are replicated unless they are empty. A transaction over several attached databases is not replicated atomically. To send a database
-or another file that changes continuously, the primary makes a temporary snapshot. On a file system without reflinks, such as ext4, that
-takes free space of up to twice the file's size. If a file changes too often for a consistent snapshot, the replication lag grows (see the
-*loss* setting), and *haven health* names the file.
+An SQLite database is replicated as one file that contains only committed transactions, without its _-wal_, _-shm_ and _-journal_ files.
+Other files with these names are replicated unless they are empty. A transaction over several attached databases is not replicated
+atomically. To send a database or another file that changes continuously, the primary makes a temporary snapshot. On a file system without
+reflinks, such as ext4, the snapshot needs free space of up to twice the file's size. If a file changes too often for a consistent snapshot,
+the replication lag grows (see the *loss* setting), and *haven health* reports the file.
 
 # EXAMPLES
 
