@@ -124,8 +124,9 @@ void core_detach_exit(struct core *core)
         int error = takeover_write_lifetimes(core->takeover);
 
         if (error) {
-                log_error("cannot detach: cannot remove the time limit of the virtual IPs: %s",
-                          strerror(-error));
+                log_error(
+                        "cannot detach, because the virtual IPs could not be made permanent and would expire without havend: %s",
+                        strerror(-error));
                 core->succeeded = true;
         } else {
                 inheritance_say(&core->inherited, SAY_DETACHED);
