@@ -107,6 +107,30 @@ static void delay_keeps_the_primary(struct stage *s)
         expect_holder(s, 0, 1);
 }
 
+/* The primary fails just after it has resumed. Its replicas must still be synchronous. */
+static void primary_keeps_its_replicas(struct stage *s)
+{
+        disturbance_run(s->w, DISTURB_BLACKOUT, 1, span_s(3));
+        stage_wait_some(s, span_ms(200));
+        world_power_off(s->w, 0);
+        stage_run(s, span_s(12));
+        expect(s, world_holder(s->w, 0) != NODE_NONE, "no replica was promoted");
+}
+
+/* A provider waits for its dependents to stop, so a frozen dependent would block the failover of both. */
+static void dependent_does_not_block(struct stage *s)
+{
+        stage_move(s, 1, 0);
+        stage_run(s, span_s(2));
+        stage_order(s, ORDER_CLEAR, 1, NODE_NONE, SPAN_ZERO);
+        stage_run(s, span_s(1));
+        world_unable(s->w, 0, 0, true);
+        world_unable(s->w, 0, 1, true);
+        stage_run(s, span_s(1));
+        expect_holder(s, 0, 1);
+        expect_holder(s, 1, 1);
+}
+
 static void operator_ends_the_delay(struct stage *s)
 {
         world_power_off(s->w, 0);
@@ -162,6 +186,14 @@ const struct scenario scenarios_freeze[] = {
          "nothing is frozen beside an earlier release",
          {.nodes = 3, .older = 4, FREEZES},
          earlier_release_stops},
+        {"freeze-keeps-replicas",
+         "a frozen primary does not drop its replicas",
+         {.nodes = 2, .arbiter = &arbiter_witness, .copies = 1, FREEZES, .failover_delay = {10000000}},
+         primary_keeps_its_replicas},
+        {"freeze-restart-with",
+         "a dependent does not delay its provider's move",
+         {.nodes = 3, .words = WORDS_AFTER | WORDS_RESTART, FREEZES},
+         dependent_does_not_block},
         {"failover-delay",
          "the leader waits for the primary",
          {.nodes = 3, .copies = 1, FREEZES, .failover_delay = {10000000}},

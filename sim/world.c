@@ -142,6 +142,9 @@ static void on_group(struct world *w, struct machine *m, const struct happening 
         if (!m->core_up)
                 return;
         world_account(w, w->now);
+        if (h->result == CLUSTER_EV_STARTED && held->starting && !held->stopping &&
+            epoch_compare(h->epoch, w->served[h->group]) > 0)
+                w->served[h->group] = h->epoch;
         held->frozen = h->result == CLUSTER_EV_FROZEN && h->yes;
         if (h->result == CLUSTER_EV_STOPPED || h->result == CLUSTER_EV_START_FAILED || held->frozen)
                 machine_set_exclusive(w, m, h->group, false);

@@ -91,8 +91,9 @@ struct held {
         bool releasing; /* the core has begun to release the group, and has marked that in shared memory */
         bool orphan;    /* left by a havend that died, and unknown to any supervisor */
         struct epoch epoch;
-        uint64_t job; /* ID of the newest action; results of older ones are dropped */
-        instant gate; /* when the eBPF lease filter blocks the address, even if haven hangs */
+        int64_t started; /* true time of the last start that was not a resumption */
+        uint64_t job;    /* ID of the newest action; results of older ones are dropped */
+        instant gate;    /* when the eBPF lease filter blocks the address, even if haven hangs */
 };
 
 /* The state of the migrating guest (world_migration.h) on one machine. */

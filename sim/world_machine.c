@@ -195,10 +195,6 @@ void machine_step(struct world *w, struct machine *m, struct cluster_event *ev)
                 return;
         ev->now = machine_clock(w, m);
         w->steps++;
-        if (ev->kind == CLUSTER_EV_STARTED && !ev->lock && !m->held[ev->group].stopping &&
-            m->held[ev->group].exclusive && epoch_equal(ev->epoch, m->held[ev->group].epoch) &&
-            epoch_compare(ev->epoch, w->served[ev->group]) > 0)
-                w->served[ev->group] = ev->epoch;
         cluster_step(m->brain, ev, &w->todo);
         if (ev->kind != CLUSTER_EV_COPY)
                 do_todo(w, m);
@@ -358,7 +354,7 @@ static void start_group(struct world *w, struct machine *m, const struct cluster
                 guest_start(w, m);
         else
                 w->starts[a->group]++;
-        w->started[a->group] = h->frozen ? w->started[a->group] : w->now;
+        w->started[a->group] = h->started = h->frozen ? h->started : w->now;
         took = h->frozen ? span_ms(1) : span_add(took, w->config.start_min);
         h->frozen = false;
         h->starting = true;

@@ -199,7 +199,7 @@ static void promise_update(struct cluster *c)
                 p->tenure[i] = (struct cluster_tenure){
                         .group = c->settings->group[i].id,
                         .hold = c->tenure[i].freezing.phase ? HOLD_STOPPING : c->tenure[i].hold,
-                        .frozen = c->tenure[i].freezing.phase != FREEZE_NONE,
+                        .frozen = c->tenure[i].freezing.phase == FREEZE_DONE,
                         .epoch = c->tenure[i].epoch,
                         .sealed = c->tenure[i].sealed,
                         .copies = c->copies[i].own,

@@ -176,8 +176,8 @@ struct cluster_tenure {
         /* Set if `hold` is HOLD_STARTING only because a new haven-core is adopting the group, which had
          * already started under the previous haven-core. */
         bool goes_on;
-        /* The group is frozen or is being frozen. `hold` is then HOLD_STOPPING, so that a restarted
-         * haven-core stops the group. */
+        /* The group is frozen. From the beginning of the freezing, `hold` is HOLD_STOPPING, so that a
+         * restarted haven-core stops the group. */
         bool frozen;
         char lock[CLUSTER_NAME]; /* the lock's name, with LOCK_MARK; "" for a group */
 };

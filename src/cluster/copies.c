@@ -214,6 +214,13 @@ static void lead(struct cluster *c, uint8_t g)
 
         if (!k->leads || c->tenure[g].hold == HOLD_STOPPING || c->tenure[g].hold == HOLD_STUCK)
                 return;
+        /* A frozen primary is cut off itself. If it dropped its replicas, it would return as the only node that can
+         * run the group. */
+        if (c->tenure[g].freezing.phase != FREEZE_NONE) {
+                for (uint8_t i = 0; i < c->settings->node_count; i++)
+                        k->well[i] = k->marked[i] = c->now;
+                return;
+        }
         uint64_t gone = lost(c, g);
         if (gone)
                 ask(c, g, k->own.asked & ~gone);

@@ -95,8 +95,9 @@ void freeze_track(struct cluster *c, uint8_t g, const struct assignment *a)
 {
         struct tenure *t = &c->tenure[g];
 
-        /* The move that the loss of the network causes can arrive after the network is back. */
-        if (t->unable && !t->files && t->hold == HOLD_STARTED)
+        /* The move that the loss of the network causes can begin and end after the network is back. */
+        bool moves = a && is_self(c, a->from) && instant_before(c->now, t->freezing.disconnected_until);
+        if (t->hold == HOLD_STARTED && (moves || (t->unable && !t->files)))
                 t->freezing.disconnected_until = instant_add(c->now, span_times(c->timing.dead, 2));
         if (t->hold == HOLD_STARTED)
                 t->freezing.unserved = (struct epoch){0};
@@ -161,6 +162,17 @@ static bool may_get_back(const struct cluster *c, uint8_t g, const struct assign
                (a->wanted == NODE_NONE || is_self(c, a->wanted));
 }
 
+static bool needed_group_stops(const struct cluster *c, uint8_t g)
+{
+        for (uint64_t left = c->settings->group[g].with | c->settings->group[g].after; left;
+             left &= left - 1) {
+                enum hold_state hold = c->tenure[__builtin_ctzll(left)].hold;
+                if (hold == HOLD_STOPPING || hold == HOLD_STUCK)
+                        return true;
+        }
+        return false;
+}
+
 /* Returns why the frozen group must be stopped, or NULL. */
 static const char *stop_reason(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
@@ -172,6 +184,8 @@ static const char *stop_reason(const struct cluster *c, uint8_t g, const struct 
                 return "another node has taken over the group";
         if (!a || !may_get_back(c, g, a))
                 return "the group is no longer assigned to this node";
+        if (needed_group_stops(c, g))
+                return "a group that it depends on is being stopped on this node";
         if (instant_reached(c->now, instant_add(f->since, c->settings->group[g].freeze_timeout)))
                 return "the group has been frozen for too long (setting 'freeze-timeout')";
         if (f->phase == FREEZE_PENDING && instant_reached(c->now, instant_add(f->since, PENDING_TIMEOUT)))
@@ -223,10 +237,8 @@ void freeze_settle(struct cluster *c, uint8_t g, const struct assignment *a)
                 tenure_stop(c, g, why);
                 return;
         }
-        if (!ready || t->freezing.phase != FREEZE_DONE || !may_resume(c, a) || tenure_start_obstacle(c, g, a))
-                return;
         restart_with_settle(c, g);
-        if (t->hold != HOLD_STARTING)
+        if (!ready || t->freezing.phase != FREEZE_DONE || !may_resume(c, a) || tenure_start_obstacle(c, g, a))
                 return;
         t->freezing.phase = FREEZE_NONE;
         t->freezing.resuming = c->changed = true;

@@ -21,10 +21,12 @@ static inline bool freeze_is_handback(const struct assignment *a)
 }
 
 /* Returns whether the group can go back to a frozen owner after another node has begun to start it. That is
- * impossible with replicated data or files, because the start promotes the other node's copy. */
+ * impossible with replicated data or files, because the start promotes the other node's copy. It is also
+ * ruled out if the group must move or restart together with another one. */
 static inline bool freeze_allows_handback(const struct cluster_group *group)
 {
-        return group->freeze_timeout.us && !group->copies && !group->mirrors && !group->with;
+        return group->freeze_timeout.us && !group->copies && !group->mirrors && !group->with &&
+               !group->restart_with;
 }
 
 /* --- freeze.c: the groups of this node --- */

@@ -7,7 +7,8 @@
  *   3  FEATURE_LOCKS: locks
  *   4  FEATURE_MAINTENANCE: maintenance of one group, resource or node
  *   5  FEATURE_MIGRATION: live migration
- *   6  FEATURE_DETACH: detached nodes */
+ *   6  FEATURE_DETACH: detached nodes
+ *   7  FEATURE_FREEZE: frozen groups */
 uint8_t release_feature_level(void)
 {
         return FEATURE_NEWEST;

@@ -24,6 +24,8 @@ void group_set_state(struct group_run *g, enum group_state state)
         if (g->state != state)
                 log_debug("group %s: %s -> %s", g->name, state_name[g->state], state_name[state]);
         g->state = state;
+        if (state == GROUP_STOPPING || state == GROUP_UNDOING || state == GROUP_MENDING)
+                group_thaw(g);
         if (state == GROUP_IDLE || state == GROUP_STARTING)
                 g->stop_has_failed = false;
         if (state != GROUP_PAUSED)
@@ -124,6 +126,7 @@ void group_poll(struct group_run *g)
 
 void group_on_turn(void *user)
 {
+        group_freeze_turn(user);
         group_reload_done(user);
         group_step(user);
 }

@@ -11,6 +11,38 @@ void group_freeze_failed(struct group_run *g, const char *why)
         group_report(g, ENGINE_NOT_FROZEN, why);
 }
 
+void group_freeze_invalidate(struct group_run *g)
+{
+        group_set_state(g, GROUP_BROKEN);
+        g->freeze_invalid = true;
+        loop_timer_set_next(g->turn);
+}
+
+void group_freeze_turn(struct group_run *g)
+{
+        bool due = g->freeze_invalid && g->state == GROUP_BROKEN;
+
+        g->freeze_invalid = false;
+        if (due)
+                group_freeze_failed(g, "a reload has changed the group's resources");
+}
+
+static void thaw(struct resource *r)
+{
+        if (r->freezer == RESOURCE_THAWED)
+                return;
+        r->freezer = RESOURCE_THAWED;
+        r->kind->thaw(r);
+}
+
+void group_thaw(struct group_run *g)
+{
+        for (size_t i = 0; i < g->count; i++)
+                thaw(g->resource[i]);
+        for (size_t i = 0; i < g->leaving_count; i++)
+                thaw(g->leaving[i].resource);
+}
+
 static bool can_freeze(const struct resource *r)
 {
         enum freeze_method method = config_freeze_method(r->config.kind);

@@ -115,6 +115,8 @@ struct group_run {
         struct group_migration *migration;
         bool start_forbidden; /* See engine_forbid_start(). */
 
+        bool freeze_invalid; /* A reload has changed the frozen group, and this has not been reported yet. */
+
         bool stepping, step_again;
         group_report_fn *on_report;
         void *user;
@@ -168,6 +170,12 @@ bool group_host_takes_over_stop(const struct group_run *g, const struct resource
 bool group_step_freezing(struct group_run *g);
 /* Reports that a group that is frozen or is being frozen must be stopped. */
 void group_freeze_failed(struct group_run *g, const char *why);
+/* Like group_freeze_failed(), for a reload. The report must wait until haven-core has finished the reload, so
+ * group_freeze_turn() sends it in the next iteration of the event loop. */
+void group_freeze_invalidate(struct group_run *g);
+void group_freeze_turn(struct group_run *g);
+/* Thaws all resources before any is stopped, because a resource may need the earlier ones in order to stop. */
+void group_thaw(struct group_run *g);
 
 /* Defined in group_maintenance.c. */
 /* Returns true if the whole group is in maintenance on this node. */

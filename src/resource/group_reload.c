@@ -394,7 +394,7 @@ int group_run_reload(struct group_run *g, const struct config_group *config)
         if (changed && g->state == GROUP_UP)
                 leave_up(g);
         if (changed && (g->state == GROUP_FREEZING || g->state == GROUP_FROZEN))
-                group_freeze_failed(g, "a reload has changed the group's resources");
+                group_freeze_invalidate(g);
         if (disruptive && group_is_rising(g))
                 begin_reloading(g);
         if (g->state == GROUP_PROBING || (g->state == GROUP_IDLE && g->leaving_count > 0))

@@ -103,6 +103,8 @@ struct kind {
         /* Freezes the processes of the started resource, and calls resource_freeze_ended(), possibly before
          * returning. start() and stop() thaw the processes. NULL unless the type has FREEZE_BY_CGROUP. */
         void (*freeze)(struct resource *r);
+        /* Undoes freeze() without reporting a result. Required if `freeze` is set. */
+        void (*thaw)(struct resource *r);
         /* Probes whether the resource is running. Reports RESOURCE_EV_PRESENT, RESOURCE_EV_ABSENT or
          * RESOURCE_EV_UNCLEAR, possibly before returning. */
         void (*look)(struct resource *r);

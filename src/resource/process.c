@@ -455,6 +455,12 @@ static void freeze(struct resource *r)
                                                    : NULL);
 }
 
+static void thaw(struct resource *r)
+{
+        of(r)->frozen = false;
+        (void)resource_cgroup_freeze(of(r)->cgroup, false);
+}
+
 static void resume(struct process *p)
 {
         int error = resource_cgroup_freeze(p->cgroup, false);
@@ -613,7 +619,7 @@ static void stop(struct resource *r)
         ask_to_end(p);
         /* An earlier haven-core may have frozen the process too. If thawing fails, the stop timeout ends with
          * SIGKILL, which also works on a frozen process. */
-        (void)resource_cgroup_freeze(p->cgroup, false);
+        thaw(r);
 }
 
 static bool expired(struct resource *r)
@@ -669,6 +675,7 @@ const struct kind kind_process = {
         .prepare = prepare,
         .stop = stop,
         .freeze = freeze,
+        .thaw = thaw,
         .look = look,
         .expired = expired,
         .readiness = readiness,

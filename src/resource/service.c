@@ -57,8 +57,8 @@ struct service {
         /* The unit must be thawed before it can be stopped. A new haven-core assumes this, because its
          * predecessor may have frozen the unit. */
         bool may_be_frozen;
-        bool freezing; /* systemd has not answered BUS_FREEZE yet. */
-        bool frozen;   /* The next start only thaws the unit. */
+        bool freezer_busy; /* systemd has not answered BUS_FREEZE or BUS_THAW yet. */
+        bool frozen;       /* The next start only thaws the unit. */
         struct readiness readiness;
         struct unit_command command; /* The unit's command, as systemd last reported it. */
         struct prerequisites *prerequisites;
@@ -114,10 +114,11 @@ static int order(struct service *s, enum bus_order what)
 {
         s->order = what;
         s->ordered = true;
-        s->freezing = false; /* bus_order() discards an outstanding reply. */
         s->taken = false;
         s->job[0] = '\0';
-        return bus_order(s->unit, what);
+        int error = bus_order(s->unit, what);
+        s->freezer_busy = !error && (what == BUS_FREEZE || what == BUS_THAW);
+        return error;
 }
 
 /* Repeats the pending command or query, after a timeout or a reconnection. */
@@ -200,7 +201,16 @@ static void freeze(struct resource *r)
         else if (order(s, BUS_FREEZE) < 0)
                 resource_freeze_ended(r, bus_trouble(r->world->bus));
         else
-                s->freezing = s->may_be_frozen = true;
+                s->may_be_frozen = true;
+}
+
+static void thaw(struct resource *r)
+{
+        struct service *s = of(r);
+
+        s->frozen = false;
+        if (s->may_be_frozen && !s->freezer_busy)
+                order(s, BUS_THAW);
 }
 
 /* Handles the reply to BUS_FREEZE or BUS_THAW. `error` is NULL after a success. */
@@ -208,11 +218,13 @@ static void on_freezer_reply(struct service *s, enum bus_order what, const char 
 {
         struct resource *r = &s->r;
 
-        s->freezing = false;
+        s->freezer_busy = false;
         s->taken = true;
         s->may_be_frozen = what == BUS_FREEZE || error;
         if (r->state == RESOURCE_STOPPING) {
                 order(s, what == BUS_FREEZE ? BUS_THAW : BUS_STOP);
+        } else if (what == BUS_FREEZE && r->freezer == RESOURCE_THAWED) {
+                thaw(r); /* The group has begun to stop in the meantime. */
         } else if (what == BUS_FREEZE) {
                 s->frozen = !error;
                 resource_freeze_ended(r, error);
@@ -273,8 +285,7 @@ static void judge_stop(struct service *s, const struct bus_unit_state *state)
                              s->ordered && s->order == BUS_KILL
                                      ? "had to be killed, because it did not stop normally"
                                      : "");
-        else if (
-                s->freezing) /* Some versions of systemd abort if a unit is thawed while it is being frozen. */
+        else if (s->freezer_busy) /* on_freezer_reply() continues the stop. */
                 return;
         else if (!s->ordered)
                 order(s, s->may_be_frozen ? BUS_THAW : BUS_STOP);
@@ -389,6 +400,7 @@ static void on_order_failed(void *user, enum bus_order what, enum bus_error erro
 {
         struct service *s = user;
 
+        s->freezer_busy = false;
         if (what == BUS_FREEZE || (what == BUS_THAW && error != BUS_AWAY)) {
                 on_freezer_reply(s, what, text);
         } else if (error == BUS_AWAY) {
@@ -524,8 +536,8 @@ static void on_reconnected(void *user)
 {
         struct service *s = user;
 
-        if (s->freezing)
-                on_freezer_reply(s, BUS_FREEZE, "the connection to systemd was lost");
+        if (s->freezer_busy)
+                on_order_failed(s, s->order, BUS_AWAY, "the connection to systemd was lost");
         else
                 go_on(s);
 }
@@ -644,6 +656,7 @@ const struct kind kind_service = {
         .start = start,
         .stop = stop,
         .freeze = freeze,
+        .thaw = thaw,
         .look = look,
         .expired = expired,
         .readiness = readiness,

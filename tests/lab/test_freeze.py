@@ -193,6 +193,27 @@ def test_a_group_that_dies_while_frozen_is_restarted(lab, cluster):
     s.c.wait_group("web", "alpha")
 
 
+def test_a_stopping_process_can_use_the_server_before_it(lab, cluster):
+    saved = os.path.join(lab.directory, "saved")
+    worker = program(lab, "worker", "#!/bin/bash\ntrap 'exec 3<>/dev/tcp/127.0.0.1/7400; printf x >&3; head -c1 <&3 >%s; exit' TERM\n"
+                                    "while :; do sleep 0.1; done\n" % saved)
+    s = Site(lab, cluster, startup=0, settings="freeze-timeout = 2s  process worker { command = %s  stop-timeout = 1h }" % worker).start()
+    lab.silence(s.machine)
+    s.wait_stopped()
+    assert "group-frozen" in codes(s.alpha) and Path(saved).read_text() == "x"
+
+
+def test_a_reload_that_changes_a_frozen_group_stops_it(lab, cluster):
+    s = Site(lab, cluster, startup=0, settings="freeze-timeout = 1h").start()
+    core = s.alpha.pid("core")
+    lab.silence(s.machine)
+    s.wait_frozen()
+    s.c.configure("alpha", s.c.text.replace("process app", "process renamed"))
+    s.alpha.haven("reload")
+    s.wait_stopped()
+    assert "freeze-failed" in codes(s.alpha) and s.alpha.pid("core") == core
+
+
 @pytest.mark.parametrize("settings, frozen", [("freeze-timeout = 2s", True), ("freeze-timeout = 0s", False)])
 def test_the_timeout_stops_the_group(lab, cluster, settings, frozen):
     s = Site(lab, cluster, startup=0, settings=settings).start()
@@ -246,7 +267,8 @@ def test_an_open_transaction_survives_a_pause_of_all_nodes(lab, copies):  # noqa
 
 @pytest.mark.parametrize("engine", ["postgresql", "mariadb"])
 def test_the_cluster_waits_for_an_isolated_primary(lab, copies, engine):  # noqa: F811
-    d = copies(engine=engine, data=(), text=lambda d: d.c.text.replace("failback = manual", "failback = manual  failover-delay = 1m"))
+    d = copies(nodes=2, engine=engine, data=(),
+               text=lambda d: d.c.text.replace("failback = manual", "failback = manual  failover-delay = 1m"))
     d.wait_current()
     primary = d.c[d.c.owner("db")]
     run = d.sql if engine == "postgresql" else d.mariadb

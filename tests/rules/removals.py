@@ -457,6 +457,8 @@ REMOVALS = [
      "c->promise.detached = state == DETACH_EXITING ||", "c->promise.detached |= state == DETACH_EXITING ||", "detach"),
     ("freeze: the target starts before the source is frozen", 40, "src/cluster/freeze_govern.c",
      " && hold_on(c, a->from, g).freeze == FREEZE_DONE;", ";", "freeze-three-nodes"),
+    ("freeze: a frozen primary drops its replicas", 40, K,
+     "if (c->tenure[g].freezing.phase != FREEZE_NONE) {", "if (false) {", "freeze-keeps-replicas"),
     ("freeze: a group resumes without a lease", 41, "src/cluster/freeze.c",
      "return cluster_has_lease(c, c->now) && ", "return ", "freeze-timeout"),
     ("freeze: a group resumes on a node that is not the owner", 41, "src/cluster/freeze.c",
