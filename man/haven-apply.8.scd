@@ -23,8 +23,9 @@ status is 0 on success, 1 on failure, 2 for a usage error, and 3 if havend is no
 
 # CHANGING THE CONFIGURATION
 
-*haven apply* installs _FILE_ and the files that it includes as the configuration of every node, and reloads every node. The default is this
-node's own configuration file, so you can edit that file in place. The cluster must have a leader, and every online node must be reachable.
+*haven apply* installs _FILE_ and the files that it includes as the configuration of every node, and reloads every node. _FILE_ defaults to
+this node's own configuration file, so you can edit that file in place. The cluster must have a leader, and every online node must be
+reachable.
 
 First, every online node checks the configuration as *haven check* and *haven reload* would. If any node refuses it or cannot store it,
 nothing is changed. If all nodes accept the configuration, the command prints the changed settings, the expected effect on each group and
@@ -32,7 +33,7 @@ the warnings of each node, and installs the files. If the files are already in e
 *reload* in *haven*(8) for what a change restarts.
 
 If the change adds groups, the command waits for them to start, and prints their states. It waits at most 30 seconds, and at most a quarter
-of the *--confirm* duration. If such a group has failed or is blocked, or if its start was refused, the exit status is 1, but the new
+of the *--confirm* duration. If an added group has failed or is blocked, or if its start was refused, the exit status is 1, but the new
 configuration stays in effect. A group that is still starting, or that is waiting for a node, is not an error.
 
 A node that is offline receives the change from any other node when it returns. If the command is interrupted, the nodes finish or abandon the
@@ -71,15 +72,15 @@ names, such as scripts, password files and ldirectord files, are not copied.
 
 ## Local edits
 
-If a node's files were edited, even if only in a comment, *haven apply* names the node and changes nothing. Merge the edit into your file,
-and repeat the command with *--force*. Before a node overwrites a file whose contents are not stored in any version, it saves a copy in the
-same directory as _.NAME.before-VERSION_, and reports that it has done so.
+If a node's configuration files have a local edit that the change would overwrite, even if only in a comment, *haven apply* names the node
+and changes nothing. Merge the edit into your file, and repeat the command with *--force*. Before a node overwrites a file whose contents
+are not stored in any version, it saves a copy in the same directory as _.NAME.before-VERSION_, and reports that it has done so.
 
 If a node's files were edited while the node was offline, the node keeps them when it returns, and does not install the new version. The
 node logs an error, which *--list* also shows, and *haven status* reports that the configurations differ. The node tries to install the new
 version at least once a minute. Undo the edit, or run *haven apply --force*.
 
-*haven reload* still reloads a single node from its own file.
+To reload only one node from its local file, run *haven reload* on that node.
 
 # ADDING AND REMOVING NODES
 
@@ -99,11 +100,13 @@ command reports that and succeeds.
 
 # ROTATING THE KEY
 
-*haven rotate-key* takes all nodes through the three steps that *Key rotation* in *haven*(8) describes. All nodes must be online, and none
-may have configuration changes that are not in effect. If the command is interrupted, the cluster keeps working; run it again.
+*haven rotate-key* takes all nodes through three steps: accepting a new cluster key, sending with the new key, and deleting the old key (see
+*Key rotation* in *haven*(8)). All nodes must be online, and none may have configuration changes that are not in effect. If the command is
+interrupted, the cluster keeps working; run the command again.
 
 With *arbiter witness*, each call of *haven rotate-key* performs only one of the three steps. Copy the key file to the witness and restart
-the witness after each call. Mirror receivers outside the cluster need a new file from *haven files --receiver* afterwards.
+the witness after each call. After the rotation, each server outside the cluster that receives mirrored files needs a new _mirror.conf_ from
+*haven files --receiver*.
 
 With *--json*, the command prints an object with the members *changed* and *complete*. The member *complete* is true when the last step of
 the rotation has been performed.
@@ -117,8 +120,8 @@ cannot reach, and still succeeds. With *--json*, the command prints an object wi
 *missing* (the nodes that sent no report).
 
 The secrets that *haven check --print* hides in the configuration are also hidden in the other files of the archive. In those files, haven
-replaces each word of a secret that has at least four letters or digits; shorter words remain visible. The key and password files are not
-read. haven cannot recognize other secrets that your programs write to the log, so review the archive before you share it.
+hides a secret word by word. Words of fewer than four letters or digits remain visible. The key and password files are not read. haven
+cannot recognize other secrets that your programs write to the log, so review the archive before you share it.
 
 # NETWORK AND SECURITY
 

@@ -100,17 +100,17 @@ Install the packages _nfs-ganesha_ and _nfs-ganesha-vfs_ on every node, and disa
 *nfsv3* = yes|no
 	With *yes*, clients may also use NFS version 3. After a failover, haven asks each client that held a lock to reclaim it. Default: no.
 
-	An NFSv3 server cannot tell when all clients have reclaimed their locks. After every start, the server therefore grants no new locks, and
-	NFSv4 clients cannot open files, for the whole grace period (see *lease*). Reading and writing continue. NFSv3 locks do not expire: the
-	locks of a client that has crashed are released when that client has rebooted.
+	An NFSv3 server cannot tell when all clients have reclaimed their locks. After every start, the server therefore waits for the whole
+	grace period (see *lease*). During that period, it grants no new locks, and NFSv4 clients cannot open files. Reading and writing
+	continue. NFSv3 locks do not expire: the locks of a client that has crashed are released when that client has rebooted.
 
 	Every node must run rpcbind (*systemctl enable --now rpcbind*). haven runs its own rpc.statd, from the package _nfs-common_, so the
-	node's own rpc.statd must not run (*systemctl mask --now rpc-statd*), and the node itself can therefore mount NFSv3 exports only with
-	the option *nolock*. A node can run only one NFSv3 server. The group must have a virtual IP, and *address* must not be set.
+	node's own rpc.statd must not run (*systemctl mask --now rpc-statd*). Without that service, the node itself can mount NFSv3 exports only
+	with the option *nolock*. A node can run only one NFSv3 server. The group must have a virtual IP, and *address* must not be set.
 
-	Clients must be able to reach the TCP and UDP ports 111, 4045, 4046 and 20048 in addition to *port*. Connections from the virtual IP
-	must be able to reach rpcbind, rpc.statd and the lock manager of each client. A client that does not receive haven's request to reclaim
-	its locks within the grace period loses its locks.
+	Clients must be able to reach the TCP and UDP ports 111, 4045, 4046 and 20048 in addition to the NFS port (the *port* setting).
+	Connections from the virtual IP must be able to reach rpcbind, rpc.statd and the lock manager of each client. A client that does not
+	receive haven's request to reclaim its locks within the grace period loses its locks.
 
 *read-only* = yes|no
 	Whether the directories are exported read-only. Default: no.
@@ -182,7 +182,7 @@ SCSI reservation".
 - A node that loses its reservation stops the group immediately.
 - The reservation also blocks writes from any other machine on which someone has mounted the disk manually.
 - If the group stops while an unresponsive node might still have the disk mounted, the disk stays reserved, and no other machine can write
-  to it. The node that next starts the group takes over the reservation. Later stops of the group release the reservation as usual, once the
+  to it. The node that next starts the group takes over the reservation. Stopping the group releases the reservation only after the
   unresponsive node has rejoined the cluster or you have declared it powered off with *haven confirm-off*.
 - Before you add *guard = reservation* to the configuration, make sure that every node runs a haven release that supports it. Change the
   *guard* setting only while the group is stopped.
@@ -267,8 +267,8 @@ in use, haven locks it and then unlocks it again, under a name that begins with 
 crypttab entry.
 
 A standby node tests its key file without unlocking the device, once after each boot and after each change of the file or the LUKS header.
-If the key is wrong, *haven health* lists the problem *filesystem-key-unusable*. The key of a logical volume or a DRBD device and the output
-of *key-command* are not tested, and *haven status* shows them as "not verified".
+If the key is wrong, *haven health* lists the problem *filesystem-key-unusable*. A standby node does not test the key if the device is a
+logical volume or a DRBD device, or if the key comes from *key-command*. *haven status* shows such a key as "not verified".
 
 A node runs *key-command* only when it takes over the group and has to unlock the device. If you use a key server, that server must
 therefore remain reachable when the active node fails. Unlocking the device adds a second or two to a failover, because LUKS is designed to
@@ -294,14 +294,15 @@ Before haven unmounts a file system, it removes whatever keeps the file system b
 - Processes that use the file system or a mount below it get SIGTERM, and then SIGKILL five seconds later. A process uses a file system if
   it has a file open or mapped there, has its working or root directory there, or has bound a Unix socket there. This includes processes
   that still use the file system after a lazy unmount (*umount -l*). Other processes are not affected.
-- Loop devices that are backed by a file on the file system are detached, wherever they are mounted. haven first unmounts them and terminates
-  the processes that use them.
+- Loop devices that are backed by a file on the file system are detached, wherever they are mounted. Before it detaches a loop device, haven
+  unmounts the device and terminates the processes that use it.
 - The file system is also unmounted in containers and services that have their own mount namespace.
 
-Outside the mount point, the only other file systems that haven unmounts are those on such loop devices. haven does not remove the
-following, although they can keep the file system busy: swap files, exports of the kernel's NFS server, sockets that systemd holds, loop
-devices whose file is on another file system, or mapped devices on top of a loop device. If another group manages a mount below the mount
-point, haven waits ten seconds for that group to unmount it. The stop fails if the mount remains.
+Outside the mount point, the only other file systems that haven unmounts are those on loop devices whose backing file is on the file system
+being stopped. haven does not remove the following, although they can keep the file system busy: swap files, exports of the kernel's NFS
+server, sockets that systemd holds, loop devices whose file is on another file system, or mapped devices on top of a loop device. If another
+group manages a mount below the mount point, haven waits ten seconds for that group to unmount it. If that mount is still present
+afterwards, the outer file system fails to stop.
 
 If the file system remains busy, the group cannot move (its state is *blocked*), and *haven status* shows what is using the file system.
 
