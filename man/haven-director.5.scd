@@ -27,7 +27,7 @@ own kernel in advance (see *FAILOVER*).
 	This method uses NAT. The director rewrites the destination of each packet to the address and port of the server, and reverses the
 	translation in the replies. The replies must therefore pass through the director. Add a second *address* resource to the group, with a
 	virtual IP on the network of the real servers. Make that address the gateway of the real servers. In the first example under *EXAMPLES*,
-	it is 192.168.0.1. The nodes need *net.ipv4.ip_forward = 1*.
+	the gateway is 192.168.0.1. The nodes need *net.ipv4.ip_forward = 1*.
 
 *direct*
 	This method uses direct routing. The director forwards packets unchanged to a server on the same network. The server replies to the
@@ -36,8 +36,9 @@ own kernel in advance (see *FAILOVER*).
 	The server must use the same port as the virtual service.
 
 *tunnel*
-	This method works like *direct*, but the packets are encapsulated (*ipip*, *gue* or *gre*), so the server can be on any network. The
-	server decapsulates the packets, and needs the virtual IP address as described for *direct*.
+	The director encapsulates the packets (*ipip*, *gue* or *gre*), so the server can be on any network. The server decapsulates the packets
+	and replies to the client directly. The server must have the virtual IP address on its loopback interface, must not answer ARP requests
+	for it, and must use the same port as the virtual service.
 
 # DIRECTORS THAT ARE ALSO REAL SERVERS
 
@@ -93,7 +94,8 @@ persistent clients and UDP clients move away from a failed or drained server. Th
 
 In a UDP service, haven removes a failed server from the kernel's IPVS table even with *failed = quiesce*, which normally only sets the
 weight to 0. Weight 0 stops only new connections. A UDP client never opens a new connection, so it would stay on the failed server. If the
-UDP service has *one-packet = yes*, IPVS chooses a server for each packet, so *failed = quiesce* works as it does for TCP.
+UDP service has *one-packet = yes*, IPVS chooses a server for each packet, so weight 0 is enough to stop the traffic. In that case, *failed
+= quiesce* leaves the failed server in the table.
 
 The kernel settings *expire_nodest_conn* and *expire_quiescent_template* affect every program that uses IPVS in the network namespace. haven
 changes these two kernel settings when it first sets up virtual services, and not again as long as the IPVS module stays loaded. haven does
@@ -174,8 +176,8 @@ settings, health checks and commands are the same as with IPVS, with these excep
 - Firewall marks, services on all ports, direct routing, tunnels, and the settings *one-packet*, *persistence-engine* and *connections* are
   not supported. With *backend = nft*, *haven check* rejects a configuration that uses any of these features. With *backend = auto*, *haven
   check* accepts these features, because the backend is not chosen until the director starts. If the director then chooses nftables, it
-  rejects them. If *backend = auto* selects nftables, you can still configure the schedulers *lc*, *wlc*, *sed* and *nq*. They then ignore
-  the servers' connection counts, and distribute connections only by weight.
+  rejects the unsupported features at that point. If *backend = auto* selects nftables, you can still configure the schedulers *lc*, *wlc*,
+  *sed* and *nq*. They then ignore the servers' connection counts, and distribute connections only by weight.
 - A virtual service can have at most 1023 real servers, or 508 with the scheduler *sh* or *mh*. A fallback server counts toward this limit.
 - A server keeps its open connections when *haven drain* or *failed = quiesce* sets its weight to 0. The connections of a removed server are
   terminated, and the client notices this when it sends its next packet. If a server is removed or gets weight 0, its persistent clients are
@@ -402,7 +404,8 @@ all ports, and must have the *persistence* setting.
 	Range: 0 to 1024. Default: 0.
 
 *on-down* = _COMMAND_
-	Command to run when the virtual service goes down, because too few real servers are healthy and not drained. See *STATE CHANGE COMMANDS*. Default: none.
+	Command to run when the virtual service goes down, because too many of its real servers have failed or are drained. See *STATE CHANGE
+	COMMANDS*. Default: none.
 
 *on-up* = _COMMAND_
 	Command to run when the virtual service comes up: when haven starts, and when the service reaches its *quorum* again. Default: none.
@@ -410,7 +413,8 @@ all ports, and must have the *persistence* setting.
 # STATE CHANGE COMMANDS
 
 Every node of the director's group checks the real servers, and runs the *on-down* and *on-up* commands according to its own results. The
-commands run as root and without a shell. The load balancer does not wait for them. haven adds no arguments, and sets these variables:
+commands run as root and without a shell. The load balancer does not wait for the commands to finish. haven adds no arguments, and sets
+these environment variables:
 
 *HAVEN_STATE*
 	*up* or *down*.
@@ -427,14 +431,15 @@ commands run as root and without a shell. The load balancer does not wait for th
 *HAVEN_VIRTUAL*
 	For a virtual service: its protocol and address, such as tcp 10.0.0.111:80.
 
-When haven starts or restarts, or a reload adds a virtual service, the command for the first state of the service runs. That state is
-normally *up*. Real servers count as up at first, so their *on-up* command runs only after a failure. A reload does not repeat a command.
-After a restart of haven, *on-down* runs again for a server that is still down. A server causes no command while it is drained, and causes
-only one even if several virtual services use its pool.
+When haven starts or restarts, it runs one command for each virtual service: normally *on-up*, or *on-down* if the service is down. haven
+also runs this initial command for a virtual service that a reload adds. The *on-up* command of a real server does not run at startup, but
+only when the server recovers from a failure. A reload runs no command for an existing service or server whose state has not changed. After
+a restart of haven, *on-down* runs again for a server that is still down. haven does not run a server's commands while that server is
+drained. If several virtual services share a pool, a server's command still runs only once for each change of the server's state.
 
-A director runs at most 8 commands at a time, and only one for each server or service. If the state changes and changes back while a command
-is waiting or running, no further command runs. haven kills a command after 60 seconds. A command that fails is reported in *haven events*
-and is not retried.
+A director runs at most 8 commands at a time, and only one for each server or service. Further commands wait for their turn. haven skips a
+waiting command if the server or service returns to its previous state before the command can start. haven kills a command after 60 seconds.
+A command that fails is reported in *haven events* and is not retried.
 
 # KERNEL MODULES
 

@@ -18,8 +18,8 @@ With *--json*, they print the outcome as a JSON object; see *haven-scripts*(7).
 # COMMANDS
 
 *run* [*-w*|*--wait*] [*--grace* _DURATION_] [*-u*|*--user* _USER_] [*-E*|*--conflict-exit-code* _NUMBER_] _GROUP_ *--* _COMMAND_...
-	Runs _COMMAND_ only while the group is running on this node. With *--wait*, the command first waits for the group to run here. Only
-	root can use *run*.
+	Runs _COMMAND_ only while the group is running on this node. With *--wait*, *haven run* first waits until the group has started on this
+	node. Only root can use *run*.
 
 	*--user* runs _COMMAND_ as _USER_, with the groups of that user, and sets *HOME*, *USER* and *LOGNAME*. Do not use *runuser*(1) or
 	*su*(1) for this purpose: they kill their command 2 s after SIGTERM, regardless of *--grace*.
@@ -29,10 +29,10 @@ With *--json*, they print the outcome as a JSON object; see *haven-scripts*(7).
 	these processes have exited, so _COMMAND_ cannot start on another node while it is still running on this node. If this node hangs or
 	loses contact with the cluster, the processes are killed before another node is allowed to start the group.
 
-	A SIGTERM that is sent to *haven run* is passed on to _COMMAND_ and the processes that it started. After a SIGTERM, these processes keep
-	the rest of the *--grace* time even if _COMMAND_ itself exits at once, as a shell script does. When _COMMAND_ exits for any other reason,
-	its remaining processes are killed immediately. Signals that the caller ignores, such as SIGHUP under *nohup*(1), stay ignored, except
-	SIGTERM and SIGCHLD.
+	A SIGTERM that is sent to *haven run* is passed on to _COMMAND_ and the processes that it started. _COMMAND_ might exit immediately on
+	SIGTERM, as a shell script does. The processes that it started can then still run until the *--grace* time ends. If _COMMAND_ exits
+	without a preceding SIGTERM, its remaining processes are killed immediately. If you start *haven run* with a signal ignored, such as
+	SIGHUP under *nohup*(1), that signal stays ignored. SIGTERM and SIGCHLD are exceptions to this rule.
 
 	_COMMAND_ runs in a cgroup that havend controls. The resource limits of the calling systemd unit, such as *MemoryMax=*, therefore do not
 	apply to _COMMAND_. Limits that processes inherit, such as *LimitAS=* and *Nice=*, do apply.
@@ -50,9 +50,10 @@ With *--json*, they print the outcome as a JSON object; see *haven-scripts*(7).
 	- *126*: _COMMAND_ cannot be executed.
 	- *127*: _COMMAND_ was not found.
 
-	With *--conflict-exit-code*, the status is _NUMBER_ (0 to 255) instead of 125 if this node has quorum and the group is assigned to
-	another node, or is still starting or stopping on this node. Status 125 then always indicates a fault: no quorum, no havend, no
-	permission, or a group that runs nowhere. Use *-E 0* in a timer that is installed on all nodes.
+	*--conflict-exit-code* lets you distinguish a job that was skipped normally from a fault. With this option, the exit status is _NUMBER_
+	(0 to 255) instead of 125 if this node has quorum and the group is assigned to another node, or is still starting or stopping on this
+	node. Status 125 then always indicates a fault: no quorum, no havend, no permission, or a group that runs nowhere. If a systemd timer
+	starts the job on all nodes, use *-E 0* so that the nodes that skip the job do not report a failure.
 
 *lock* [*-w*|*--wait* _SECONDS_] [*--grace* _DURATION_] [*-u*|*--user* _USER_] [*-E*|*--conflict-exit-code* _NUMBER_] _NAME_ *--* _COMMAND_...
 	Acquires the cluster-wide exclusive lock _NAME_, runs _COMMAND_, and releases the lock when _COMMAND_ exits. You can use any lock name
@@ -61,12 +62,12 @@ With *--json*, they print the outcome as a JSON object; see *haven-scripts*(7).
 	order.
 
 	If another program already holds the lock, *haven lock* exits without running _COMMAND_. With *--wait*, it waits for the lock for up to
-	the given time, which is a number of seconds or a duration such as _5m_ or _2h_. *--wait 0* is the same as no *--wait*. Any other time
-	is at least one second, because the cluster needs some time to grant even a free lock.
+	the given time, which is a number of seconds or a duration such as _5m_ or _2h_. *--wait 0* is the same as no *--wait*. A nonzero time
+	of less than one second is rounded up to one second, because the cluster needs some time to grant even a free lock.
 
-	*haven lock* terminates _COMMAND_ in the same way as *haven run* does. When the lock is revoked or this node leaves the cluster,
-	_COMMAND_ receives SIGTERM, and then SIGKILL after the *--grace* time. If this node hangs or loses contact with the cluster, _COMMAND_
-	is killed before the lock is granted to another program.
+	When the lock is revoked or this node leaves the cluster, _COMMAND_ and the processes that it started receive SIGTERM, and then SIGKILL
+	after the *--grace* time. If this node hangs or loses contact with the cluster, _COMMAND_ is killed before the lock is granted to
+	another program.
 
 	_COMMAND_ runs in a cgroup that havend controls, regardless of which user starts it. The cgroup allows havend to kill _COMMAND_ even if
 	the *haven lock* process that started it is killed or suspended. Because _COMMAND_ leaves the cgroup from which you started it, the
@@ -81,8 +82,8 @@ With *--json*, they print the outcome as a JSON object; see *haven-scripts*(7).
 	*--user* and the exit statuses are the same as for *haven run*. If another program holds the lock, *haven lock* exits with status *125*,
 	or with the _NUMBER_ of *--conflict-exit-code*.
 
-	The command is available to root and to the users in the *operators* and *lockers* settings of *haven.conf*(5). *haven status* lists the
-	current locks, and *haven events* shows their previous holders.
+	*haven lock* is available to root and to the users in the *operators* and *lockers* settings of *haven.conf*(5). *haven status* lists
+	the current locks, and *haven events* shows their previous holders.
 
 # EXAMPLES
 

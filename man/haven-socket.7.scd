@@ -78,9 +78,9 @@ array *cases* has one object for each simulated change. In each of these objects
 ## Commands
 
 These requests correspond to the commands of the same name in *haven*(8). havend responds with { ok, *text* } when it has accepted the
-command. For *move*, *stop*, *start*, *clear*, *standby* and *online*, this means that a quorum has recorded the request; follow the status
-to see the groups stop and start. If the requested state was already in effect, the response also has the member *changed* with the value
-false.
+command. For *move*, *stop*, *start*, *clear*, *standby* and *online*, the response means only that a quorum has stored the request. The
+groups might still be stopping or starting; use a *status* or *watch* query to see when they have finished. If the requested state was
+already in effect, the response also has the member *changed* with the value false.
 
 [[ *command*
 :[ *members*
@@ -130,12 +130,14 @@ with an optional port.
 A *maintenance* request applies to the whole cluster, unless it has the member *group*, the members *group* and *resource*, or the member
 *node*.
 
-A *database* request begins an operation of *haven-database*(8) on one node's server, by default this node's. The member *operation* is
-"pause", "resume", "restart" (of a replica), "rebuild", "adopt" (which only prepares the data, and requires *accept_loss*),
-"check" (whether the server can be restarted) or "status". Only "status" counts as a query.
-havend responds with { ok, *database* } as soon as the operation has begun. That
-object has the members *role*, *text*, *paused* and *restart_pending*. It also describes the server's latest operation, if there was one,
-with the members *id*, *operation*, *state* ("running", "done" or "failed") and *error*. Repeat "status" to follow the operation.
+A *database* request begins an operation of *haven-database*(8) on the database server of one node. The default is the node that receives
+the request. The member *operation* is "pause", "resume", "restart" (of a replica), "rebuild", "adopt", "check" (which tests whether the
+server can be restarted) or "status". "adopt" requires *accept_loss*, and prepares the node's data directory for use as the primary. Unlike
+the command *haven database adopt*, the request does not move or start the group. The operation "status" is a query; all other operations
+require permission to send commands. havend responds with { ok, *database* } as soon as the operation has begun. The object *database* has
+the members *role*, *text*, *paused* and *restart_pending*. It also describes the server's latest operation, if there was one, with the
+members *id*, *operation*, *state* ("running", "done" or "failed") and *error*. To find out when an operation has finished, poll with the
+operation "status".
 
 # RESPONSES
 
@@ -181,8 +183,9 @@ never renamed, but new members might be added.
 ```
 
 *maintenance* of a node or group
-	Present only during maintenance of a single object. For a node, the value is true. For a group, it says what is in maintenance: "group"
-	(the group, or one that it must run with), "node" or "resource".
+	Present only if an individual node, group or resource was put in maintenance, as opposed to the whole cluster. For a node, the value is
+	true. For a group, the value says what is in maintenance: "group" (this group, or a group that the setting *with* ties to it), "node"
+	(the group's node) or "resource" (one of the group's resources).
 
 *health*
 	*ok*, *warning*, *critical* or *unknown*; see *health* in *haven*(8). Old releases of havend send neither *health* nor *problems*.
@@ -204,7 +207,8 @@ never renamed, but new members might be added.
 	but the peer does not receive from this node), *one-way-out* (the reverse) or *down*.
 
 	For a group: *started*, *starting*, *stopping*, *stopped*, *failed*, *blocked* (haven cannot start the group safely, for example
-	because an unreachable node might still be running it) or *unknown* (its node is detached; see *haven-maintenance*(7)).
+	because an unreachable node might still be running it) or *unknown* (havend on the group's node was stopped with *haven detach*; see
+	*haven-maintenance*(7)).
 
 	The object *gate* describes the kernel packet filter (eBPF) that blocks this node's virtual IPs when the node's permission to run them
 	(its lease) expires. The state of the filter is *in-force* (active), *incomplete* (not attached to every interface), *impossible*
@@ -217,8 +221,9 @@ never renamed, but new members might be added.
 	_events-and-metrics.md_ lists all codes.
 
 *running_on*
-	The reachable nodes on which the group is starting, running or stopping, separated by spaces. Unlike *node*, this member includes a
-	previous owner that has not finished stopping the group. The member is absent if there is no such node.
+	The reachable nodes on which the group is starting, running or stopping, separated by spaces. During a move, the list includes the
+	previous node until that node has stopped the group, whereas the member *node* names only the node that the group is assigned to.
+	*running_on* is absent if the list would be empty.
 
 *failure*
 	The cause of the group's last failure on the node that answers the query. The member *failed_on* lists the nodes on which the group has
@@ -246,9 +251,9 @@ never renamed, but new members might be added.
 	*survives_text* explains why.
 
 *survives_unverified*
-	The preconditions of the group's failover that no readiness check can test, such as a fence device with *confirm* = no, separated by
-	semicolons. *survives* assumes that they hold. The text is empty if there are none, or if *failover_node* is empty. The document
-	_problems.md_ lists the cases.
+	A semicolon-separated list of the requirements for the group's failover that haven cannot test in advance. For example, haven cannot
+	test whether a fence device with *confirm* = no works. The value of *survives* assumes that these requirements are met. The list is
+	empty if there are no such requirements, or if *failover_node* is empty. The document _problems.md_ lists the cases.
 
 *power*
 	*off* if the node was fenced or is confirmed to be off, *fencing* while it is being fenced, and empty otherwise.

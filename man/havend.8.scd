@@ -36,7 +36,7 @@ configuration needs it. The main helpers are listed below; all of them except *h
 	Delivers one alert as a mail, a webhook request or a log entry.
 
 *haven-nft*
-	Reads and updates the nftables rules of a director (load balancer). Each call applies one update.
+	Reads and updates the nftables rules of a director (load balancer). Each run of haven-nft applies one update.
 
 *haven-disk*, *haven-etcd*
 	Communicate with the quorum tiebreaker: haven-disk accesses the shared disk of *arbiter disk*, and haven-etcd connects to the servers of
@@ -46,7 +46,8 @@ configuration needs it. The main helpers are listed below; all of them except *h
 	Reads the shared disk and resets this node if another node has written a reset request (a poison pill) for it. See *haven-fencing*(5).
 
 In addition, a *haven-guard* process supervises each *process* resource of a group. *haven-admin* carries out *haven apply*, *haven
-rotate-key* and *haven report*. *haven-detached* keeps the shared memory while the node is detached. These programs run as root.
+rotate-key* and *haven report*. After *haven detach*, which stops havend but leaves the resources running, *haven-detached* preserves
+havend's shared memory until havend starts again. These three programs run as root.
 
 # OPTIONS
 
@@ -112,7 +113,7 @@ of the nodes are online. If all nodes are up, the witness gets permission to vot
 
 Never restore a witness state file from a backup. If restoring the witness machine has brought back an old state file, delete that file. The
 nodes tell the witness which data they have already received from it. If that data is newer than the state file, the witness logs that the
-file is outdated. The witness then behaves as if the file were missing: it does not vote until the cluster's leader permits it.
+file is outdated. The witness then discards the outdated state, and does not vote until the cluster's leader permits it.
 
 *haven -s /run/haven/witness.sock status* shows which clusters the witness serves, when it last received a message from each cluster, and
 which messages it rejected and why.
@@ -130,9 +131,9 @@ finds errors in the configuration, or cannot read havend's state files or shared
 unchanged. If the new haven-core process fails immediately after it starts, the supervisor starts the previous version of haven-core again.
 
 Nodes that run two different releases can work together for as long as necessary. Some features of a new release work only if every node
-runs that release. The cluster enables such features when the last node has been upgraded, and *haven events* then shows
-"all nodes support feature level". Once the new features are enabled, a node that runs the previous release can no longer take part in the
-cluster. Such a node reports that it must be upgraded.
+runs that release. After the last node has been upgraded, the cluster enables such a feature when the configuration or a command first needs
+it. *haven events* then shows "all nodes support feature level". Once the new features are enabled, a node that runs the previous release
+can no longer take part in the cluster. Such a node reports that it must be upgraded.
 
 Until the last node has been upgraded, you can downgrade a node by installing the previous release and running *haven restart*. A downgrade
 with *haven restart* works only if both releases store their data in shared memory in the same format. If the two releases use different
@@ -236,7 +237,7 @@ capability fail.
 :  There is no eBPF lease filter; see THE LEASE FILTER. With *gate = require*, no virtual IP starts.
 |  CAP_SYS_ADMIN
 :  pid-namespace
-:  A *process* resource has no PID namespace. If its *haven-guard* is killed, the command ends, but its children might keep running.
+:  A *process* resource has no PID namespace. If its *haven-guard* is killed, its main process ends, but children might keep running.
 |  Writable cgroup v2
 :  cgroup
 :  A process that detaches from its parent might keep running after its group has stopped.
@@ -272,9 +273,10 @@ network namespace, because CAP_NET_RAW and CAP_NET_ADMIN do not apply to the hos
 
 *SIGTERM*
 	Shuts down gracefully. havend hands all groups over to the other nodes, notifies them that it is leaving, and exits. Each resource
-	gets its full *stop-timeout* or *migration-timeout*, and havend extends the stop timeout of its systemd unit accordingly. If no resource
-	has been stopping or migrating for 90 seconds, or on a second SIGTERM, havend kills the remaining processes of its groups and exits with
-	status 1. systemd itself forces a reboot or power-off after 30 minutes (_JobTimeoutSec_ of reboot.target and poweroff.target).
+	gets its full *stop-timeout* or *migration-timeout*, and havend extends the stop timeout of its systemd unit accordingly. havend
+	abandons the graceful shutdown if it receives a second SIGTERM, or if 90 seconds pass in which no resource is being stopped or migrated.
+	havend then kills the remaining processes of its groups and exits with status 1. If the machine is shutting down, systemd waits at most
+	30 minutes before it forces the reboot or power-off (_JobTimeoutSec_ of reboot.target and poweroff.target).
 
 *SIGHUP*
 	Reloads the configuration, as *haven reload* does.
@@ -304,9 +306,10 @@ _/run/haven/running.conf_
 	cases, haven-core reads _running.conf_ instead and logs an event:
 
 	- haven-core was restarted after a crash, and a group that runs on this node is missing from the configuration file.
-	- A group with *exclusive = data* runs on this node, or might still run after a crash of havend, and the configuration file lacks
-	  the group, or removes or changes one of its resources other than a virtual IP. This also applies to *haven restart*. Use *haven
-	  reload* to apply the change, because a reload stops the previous resource first.
+	- You have edited a group that must never run on two nodes at once (*exclusive = data*), and the group is running on this node or might
+	  have been left running by a crash of havend. The edits that count are removing the group, and removing or changing any of its
+	  resources other than a virtual IP. Even *haven restart* does not apply such an edit. Use *haven reload*, which first stops the
+	  resource under its old configuration.
 	- The cluster is in maintenance mode, and the configuration file would change the resources of a group on this node.
 
 _/run/haven/unconfirmed.conf_
@@ -331,7 +334,8 @@ _/run/haven/disk.lock_, _/run/haven/pill.lock_, _/run/haven/pill.taken_
 	to reset itself.
 
 _/var/lib/haven/detached_, _/run/haven/detached_
-	These files exist while the node is detached. They tell the next havend where to find the running resources.
+	These files exist after *haven detach* has stopped havend and left the resources running. When havend starts again, it uses the files to
+	find those resources.
 
 _/var/lib/haven/boot_, _/var/lib/haven/cluster_
 	The data that the node must remember across reboots (its persistent state). The files record how many times havend has been started, and
