@@ -62,16 +62,16 @@ escalation alert does not report events that concern the cluster's own nodes and
 
 haven keeps a list of the cluster's current problems, which *haven health* prints (see *haven*(8)). An alert with *on = {problem, resolved}*
 sends a notification when a problem appears in this list and when the problem disappears. haven regularly tests whether everything that a
-failover needs would work. The list includes the faults that these readiness checks find, such as a wrong password for a fence device. No
-notification type other than *problem* reports such faults. Most failures that cause another type of notification, such as *down*, also
-appear in the list of problems. An alert whose *on* setting lists both *problem* and *down* can therefore send two notifications for one
-failure.
+failover needs would work. These tests are called readiness checks. The list of problems includes the faults that they find, such as a wrong
+password for a fence device. No notification type other than *problem* reports such faults. Most failures that cause another type of
+notification, such as *down*, also appear in the list of problems. An alert whose *on* setting lists both *problem* and *down* can therefore
+send two notifications for one failure.
 
-The other notification types are not derived from the list of problems, for three reasons. First, *moved* and *fenced* report completed
-actions, which are not problems: a cluster can be healthy again immediately after a failover. Second, the failure of a node or group is
-reported as *down* at once, whereas a problem is reported only after it has lasted for some time. A short outage therefore causes a *down*
-notification but possibly no *problem* notification. Third, each alert applies its own *after*, *period* and *every* settings to a watched
-service, whereas the list of problems is the same for all alerts.
+Notification types other than *problem* and *resolved* are sent independently of the list of problems, for three reasons. First, *moved* and
+*fenced* report completed actions, which are not problems: a cluster can be healthy again immediately after a failover. Second, the failure
+of a node or group is reported as *down* at once, whereas a problem is reported only after it has lasted for some time. A short outage
+therefore causes a *down* notification but possibly no *problem* notification. Third, each alert applies its own *after*, *period* and
+*every* settings to a watched service, whereas the list of problems is the same for all alerts.
 
 Many faults are normal for a short time, for example during a switchover. haven sends a *problem* notification as soon as a fault has lasted
 too long to be such a transient condition. The cluster sends one notification, not one per node. Another notification is sent if the problem
@@ -79,13 +79,13 @@ becomes more severe. The notification is not repeated when havend restarts or an
 notification begins with the problem's code, such as *alert-not-ready*, and its severity. The suggested remedy is appended unless that would
 make the text longer than 255 bytes. If the problem affects a watched service (_WATCH_:_SERVICE_) or a group, the notification names that
 service or group as its subject. Otherwise the subject is the affected node. For a problem of the whole cluster, the notification names no
-subject. An alert whose *for* setting restricts it to certain services, groups or nodes therefore does not report cluster-wide problems.
+subject. The *for* setting selects notifications by their subject, so an alert with that setting does not report cluster-wide problems.
 
 A *resolved* notification is sent 5 seconds after a problem has disappeared from the list. If the problem had the severity "warning", the
 *resolved* notification is sent after 40 seconds instead. haven postpones the *resolved* notification while it cannot tell whether the
-problem still exists. haven cannot tell this while the affected node is offline, or while that node has no result yet from its tests of
-whether it could take over (readiness checks). If an operator acknowledges or silences the failure of a watched service, that failure is
-removed from the list of problems even though the service is still down.
+problem still exists. This is the case while the affected node is offline, or while that node's readiness checks have no result yet. If an
+operator acknowledges or silences the failure of a watched service, that failure is removed from the list of problems even though the
+service is still down.
 
 The alert settings *period*, *after* and *every* have no effect on notifications about problems, nodes and groups. Escalation alerts (alerts
 with the *unacknowledged* setting) do not report problems.
@@ -127,16 +127,15 @@ If a mail server temporarily rejects one recipient, for example because the mail
 haven retries that recipient separately for five days. Permanent and temporary rejections both appear in the log and as events.
 
 A mail can be delivered twice if the leader fails after the mail server has accepted the mail, but before the leader has informed the other
-nodes. The other nodes learn of a delivery after roughly one heartbeat interval, so only a failure of the leader within that interval causes
-a duplicate. If the leader fails in that interval, the next leader sends the mail again with the same Message-ID. An alert program can
-likewise be called twice for one notification. The program can recognize the duplicate by the variable *HAVEN_ID*, which has the same value
-in both calls.
+nodes. Informing the other nodes takes roughly one heartbeat interval. If the leader fails within that time, the next leader does not know
+of the delivery, and sends the mail again with the same Message-ID. An alert program can likewise be called twice for one notification. The
+program can recognize the duplicate by the variable *HAVEN_ID*, which has the same value in both calls.
 
 When another node takes over monitoring, that node continues where the previous node stopped. The new node knows how many times in a row
-each service has failed (for the *after* setting) and when the last reminder was sent (for *every*). The new node also knows how many
-messages were sent recently, which the rate limit (*most*) needs. For flap detection (*flapping*), it knows how often each service has
-changed state. The nodes exchange timestamps, such as the time of the last reminder, in wall-clock time. If the clock of the new monitoring
-node differs from that of the previous one, the next reminder or other timed action therefore comes early or late.
+each service has failed (for the *after* setting) and when the last reminder was sent (for *every*). Messages that were sent before the
+change still count toward the rate limit (*most*). For flap detection (*flapping*), the new node knows how often each service has changed
+state. The nodes exchange timestamps, such as the time of the last reminder, in wall-clock time. If the clock of the new monitoring node
+differs from that of the previous one, the next reminder or other timed action therefore comes early or late.
 
 At most 512 notifications can be pending. When the queue is full, each new notification causes a queued notification to be dropped. The
 first to be dropped are mails that remain queued only because the mail server temporarily rejected one of their recipients. If there are no
@@ -218,8 +217,9 @@ address, haven adds the required brackets.
 	times is reported when the next period begins, if the service is still down. Default: always.
 
 *depends* = _LIST_
-	Other watched services that must work for this service to be reachable. This setting works like *depends* in the *watch* section, but
-	suppresses only the failure reports of this one service. Default: none.
+	Other watched services that must work for this service to be reachable. Failures of this service are not reported while one of the
+	listed services is failing. The other services of the watch are not affected. For the syntax, see *depends* in the *watch* section.
+	Default: none.
 
 *flapping* = "_NUMBER_ in _TIME_"
 	Flap detection. A service that changes state _NUMBER_ times within _TIME_ is flapping. haven sends one *flapping* notification, and then
@@ -265,9 +265,9 @@ notifications, and delivery is retried until it succeeds; see *DELIVERY, RETRIES
 *after* = _NUMBER_, _TIME_ or *"*_NUMBER_ *in* _TIME_*"*
 	Specifies how often or for how long a watched service must fail before this alert reports it. The value has one of three forms:
 
-	- _NUMBER_ (1 to 1000): the alert is sent when one of the service's health checks has failed this many times in a row. The check must
-	  also count as down, which takes the number of failures in the check's *fall* setting. The larger of _NUMBER_ and *fall* therefore
-	  applies.
+	- _NUMBER_ (1 to 1000): the alert is sent when one of the service's health checks has failed this many times in a row. If the check's
+	  *fall* setting is larger than _NUMBER_, the alert waits for *fall* failures instead, because the check does not count as down until
+	  then.
 	- _TIME_: the alert is sent when the failure has lasted this long.
 	- "_NUMBER_ in _TIME_" (1 to 16 failures): the alert is sent when this many failures, not necessarily consecutive, have occurred within
 	  _TIME_. With *"3 in 30m"*, a failing service is reported once it has failed three times within half an hour. The monitoring daemon mon

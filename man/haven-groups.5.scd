@@ -6,7 +6,7 @@ haven-groups - placement, dependencies and failure handling of groups in a haven
 
 # DESCRIPTION
 
-This page describes the *group* section of *haven.conf*(5). That page describes the resources that a group can contain.
+This page describes the *group* section of *haven.conf*(5). For the resources that a group can contain, see *haven.conf*(5).
 
 # SECTIONS
 
@@ -20,15 +20,16 @@ and stopped in reverse order. There can be at most 64 groups, each with up to 32
 	omit *nodes*; the list then contains all nodes, in alphabetical order.
 
 *require* = _LIST_
-	Limits the group to the nodes whose *attributes* meet all of these conditions, for example *require = {"ssd=yes", "memory>=16"}*. A
-	condition is the name of an attribute, an operator and a value, without spaces. The operators = and != compare text, and <, <=, > and >=
-	compare numbers. A condition that consists only of a name is met by every node that has that attribute. A node without the attribute
-	meets only a condition with !=. At most 32 conditions. Default: none.
+	Limits the group to the nodes whose *attributes* (set in the *node* section) meet all of these conditions, for example *require =
+	{"ssd=yes", "memory>=16"}*. A condition is the name of an attribute, an operator and a value, without spaces. The operators = and !=
+	compare text, and <, <=, > and >= compare numbers. A condition that consists only of a name is met by every node that has that
+	attribute. If a node does not have the named attribute, the condition is true for the operator != and false otherwise. At most 32
+	conditions. Default: none.
 
 *prefer* = _LIST_
 	Prefers the nodes whose *attributes* meet these conditions, for example *prefer = "site=east"*. The conditions have the same form as in
-	*require*. List the most important condition first: meeting it counts for more than meeting all later conditions, and so on down the
-	list. Among nodes that meet the same conditions, the order of the *nodes* list decides. This setting cannot be combined with
+	*require*. List the most important condition first: haven ranks the nodes by the first condition, and uses each later condition only to
+	break ties. Among nodes that meet the same conditions, the order of the *nodes* list decides. This setting cannot be combined with
 	*preference*. To prefer nodes with working connectivity, use a *check icmp* in the *node* sections. Default: none.
 
 *preference* = _LIST_
@@ -40,15 +41,19 @@ and stopped in reverse order. There can be at most 64 groups, each with up to 32
 *initial-state* = *started*|*stopped*|*maintenance*
 	State of the group when it is added to the cluster. With *stopped*, the group does not run until you run *haven start*. With
 	*maintenance*, haven does not manage the group until you run *haven maintenance group* _GROUP_ *off* (see *haven-maintenance*(7)).
-	Until then, havend does not stop resources of the group that are already running, not even when havend starts. When the
-	maintenance ends, haven stops them as it stops any manually started resource, and starts the group on the preferred node.
+
+	Use *maintenance* if the group's resources are already running because you or another cluster manager started them. havend normally
+	stops such resources when it starts or when the group is added, but with *maintenance* it leaves them running. When the maintenance
+	ends, haven stops these resources and starts the group on the preferred node. However, systemd units and resources with *warm = yes* are
+	stopped only if the group has *exclusive = data*.
 
 	The value *maintenance* requires that all nodes run a release that supports it. Once this value has been used, the cluster cannot be
 	downgraded to a release without this feature.
 
-	*initial-state* takes effect only the first time that the group is added. The cluster remembers the state across restarts, and even if
-	the group is removed and added again. *haven prove* does not simulate a group that has the value *stopped* or *maintenance*, so remove
-	the setting when the group is in service. Default: started.
+	*initial-state* takes effect only the first time that the group is added. From then on, the cluster remembers whether the group is
+	started, stopped or in maintenance, even after a restart or if the group is removed and added again. Remove the value *stopped* or
+	*maintenance* once the group is in service, because *haven prove* otherwise assumes that the group does not run, and does not simulate
+	its failover. Default: started.
 
 *failback* = *auto*|*manual*|*"after* _TIME_*"*
 	Whether the group returns to a preferred node that has recovered: immediately (*auto*), never automatically (*manual*), or after the node
@@ -56,16 +61,16 @@ and stopped in reverse order. There can be at most 64 groups, each with up to 32
 
 *failover-delay* = _TIME_
 	Time to wait for an unreachable active node before the group fails over, counted from that node's last heartbeat. If the node returns
-	in time, the group stays there. *haven move* and *haven confirm-off* end the wait. With the arbiters *fence*, *ping* and *none*, the
-	setting does not delay the fencing of the unreachable node. The setting never delays a move away from a reachable node. Groups that are
-	linked by *with* use the longest of their delays. Range: 0s to 1h. Default: 0s.
+	in time, the group stays there. *haven move* and *haven confirm-off* end the wait. In a cluster with *arbiter fence*, *arbiter ping* or
+	*arbiter none*, the unreachable node can be fenced before the delay has ended. The setting never delays a move away from a reachable
+	node. Groups that are linked by *with* use the longest of their delays. Range: 0s to 1h. Default: 0s.
 
 *freeze-timeout* = _TIME_
 	How long a node keeps the group frozen before it stops the group. A node freezes the group when it loses contact with the cluster, or
 	when the network interface of a virtual IP loses its link (carrier). A frozen group has no virtual IPs, and its services and processes
 	are paused. If the node returns before another node has taken over, the group resumes without a restart. With 0s, the group is stopped
-	at once. The setting has no effect on a group that has no virtual IP, has *exclusive = data*, or contains scripts, agents or file
-	systems. The guide _disturbances.md_ has the details. Range: 0s to 1h. Default: 45s.
+	at once. A group is always stopped instead of frozen if it has no virtual IP, has *exclusive = data*, or contains scripts, OCF agents or
+	file systems. The guide _disturbances.md_ has the details. Range: 0s to 1h. Default: 45s.
 
 *restart* = *"*_NUMBER_ *in* _TIME_*"*
 	Number of times within _TIME_ that a failed resource is restarted on the same node before the group fails over. Range: 0 to 100 times.
@@ -82,37 +87,39 @@ and stopped in reverse order. There can be at most 64 groups, each with up to 32
 	must first be powered off by a fence device, reset by its watchdog, or declared off with *haven confirm-off* (see *haven-fencing*(5)).
 
 	haven rejects *exclusive = data* if a network partition could cause the group to run on two nodes. That risk exists with an even number of
-	nodes and *arbiter ping* or *arbiter none*. To use *exclusive = data* there, either define *fence* devices for all nodes of the group or
-	set *accept-split = yes*. Default: address.
+	nodes and *arbiter ping* or *arbiter none*. To use *exclusive = data* in such a cluster, either define *fence* devices for all nodes of
+	the group or set *accept-split = yes*. Default: address.
 
 *accept-split* = *yes*|*no*
 	With *yes*, haven allows *exclusive = data* even if a network partition could cause the group to run on two nodes at once (split brain).
 	Default: no.
 
 *on-failure* = *restart*|*move*|*stop*|*block*|*ignore*|*fence*|*standby*
-	Action to take when a resource or health check of the running group fails. Only *restart* restarts resources on the same node and uses
-	the *restart* setting. If the group fails to start, it moves to another node, unless the action is *stop*. When maintenance
-	ends or haven-core restarts, haven starts any resources that are not running, whatever the action is. Default: restart.
+	Action to take when a resource or health check of the running group fails. Only the action *restart* restarts resources on the same
+	node, so the limit in the *restart* setting does not apply to the other actions. If the group fails to start, it moves to another node,
+	unless the action is *stop*. When maintenance ends or haven-core (the main child process of havend) restarts, haven starts any resources
+	that are not running, whatever the action is. Default: restart.
 
 	- *restart*: restart the resource, and fail over when the *restart* limit is reached.
 	- *move*: fail over immediately.
-	- *stop*: stop the group. It starts again after *haven clear* or the *forgive* time.
+	- *stop*: stop the group. The group starts again when you run *haven clear*, or when the time in the *forgive* setting has passed.
 	- *block*: leave the group as it is, so that you can examine it. *haven clear* restarts the group, and *haven move*, *haven stop* and
 	  *haven standby* work as usual. The group still fails over if its node fails.
 	- *ignore*: only report the failure.
 	- *fence*: power the node off without stopping the group, then fail over. Every node of the group needs a *fence* device. If fencing
-	  fails twice or would leave the cluster without a quorum, haven acts as for *move*.
+	  fails twice or would leave the cluster without a quorum, haven stops the group and moves it to another node without fencing.
 	- *standby*: fail over, and put the node in standby so that its other groups leave too. haven never puts the last online node in
 	  standby.
 
 	A group with a replicated database or DRBD accepts only *restart* and *move*. In a group with *everywhere = yes*, *move* and *stop* both
-	stop only the failed instance, and *block* and *fence* are not allowed.
+	stop the group only on the node where it has failed, and *block* and *fence* are not allowed.
 
 *on-stop-failure* = *block*|*reset*|*fence*
 	Action to take if the group cannot be stopped. With *block*, the group stays on its node and is not started elsewhere, and the stop is
 	retried. With *reset*, the node resets itself so that the group can start elsewhere. The node asks the kernel for an immediate reset. If
 	that request fails, the watchdog resets the node. The reset also interrupts everything else that runs on the node. With *fence*,
-	another node powers the node off with its *fence* device, unless that would leave the cluster without a quorum. Default: block.
+	the node on which the stop failed is powered off through its *fence* device, unless that would leave the cluster without a quorum.
+	Default: block.
 
 *load* = _NUMBER_
 	How much of a node's capacity (the *capacity* setting) the group uses while it runs there. *load* and *capacity* must use the same unit,
@@ -147,9 +154,9 @@ and stopped in reverse order. There can be at most 64 groups, each with up to 32
 *restart-with* = _LIST_
 	Groups whose restart or move also restarts this group. Use this setting for a service that cannot reconnect by itself. This group also
 	starts after the listed groups, as if they were named in *after*. If group B has *restart-with = A*, B stops before a switchover of A,
-	and as soon as A fails or restarts on its node. B starts again when A has started. B keeps running while its node merely has no contact
-	with A's node, and in maintenance mode. If A has *everywhere = yes*, A must run on every node of B, and B restarts with the instance on
-	its own node. Default: none.
+	and as soon as A fails or restarts on its node. B starts again when A has started. A loss of contact between B's node and A's node does
+	not by itself stop B. B is also not stopped in maintenance mode. If A has *everywhere = yes*, A must run on every node in B's *nodes*
+	list, and B restarts when A restarts on the node where B is running. Default: none.
 
 *everywhere* = *yes*|*no*
 	With *yes*, the group runs on all nodes in its *nodes* list at the same time, except nodes that are in standby. The group then runs even
@@ -166,9 +173,9 @@ and stopped in reverse order. There can be at most 64 groups, each with up to 32
 *instances* = _NUMBER_
 	With *everywhere = yes*, runs the group on only this many of its nodes. If an instance is lost, the first eligible node in the *nodes*
 	list that has no instance starts a new one; this requires a quorum. A running instance does not move back when its original node
-	recovers. A node without a quorum keeps its instance, so the limit can be exceeded during a network partition. The group's *load* counts
-	against the capacity of all of its nodes, even those without an instance. Other groups cannot name this group in *with*. Range: 1 to 16.
-	Default: all nodes.
+	recovers. During a network partition, more than _NUMBER_ instances can run: a node without a quorum keeps its instance, while the other
+	nodes start a replacement. The group's *load* counts against the capacity of all of its nodes, even those without an instance. Other
+	groups cannot name this group in *with*. Range: 1 to 16. Default: all nodes.
 
 *notify* = _COMMAND_
 	Command that a node runs, as root, when its own state for this group changes, for example from BACKUP to MASTER. This applies to every
@@ -177,7 +184,8 @@ and stopped in reverse order. There can be at most 64 groups, each with up to 32
 	the group) or STOP (havend is shutting down). haven does not wait for the command to finish. If the state changes several times in quick
 	succession, the last call always reports the current state. After haven-core restarts, the *notify* command might run again although the
 	state is unchanged. The active node also runs the command again with MASTER whenever another node comes back online or stops the group.
-	After a split brain, this repeated MASTER call lets your script undo whatever the script did on the other node. Default: none.
+	During a split brain, your script is called with MASTER on both nodes. The repeated call afterward lets the script on the remaining
+	active node override any external changes that the other node's script made. Default: none.
 
 *reads* = _NAME_
 	Places this group on the node of a database replica, for example to provide a virtual IP for read-only queries. _NAME_ is another group,

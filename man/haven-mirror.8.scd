@@ -17,10 +17,10 @@ can be a backup host, for example, or a web server behind a load balancer. Such 
 *receivers* setting of the mirror in the cluster's configuration. Then generate the receiver's configuration file on a cluster node with
 *haven files --receiver*, and enable the _haven-mirror_ service on the receiver (see *EXAMPLES*).
 
-The receiver connects to each cluster node in turn until it finds the primary, which is the node that runs the group. After a failover or
-switchover, the receiver replicates from the new primary. The cluster never waits for a receiver to catch up, and a receiver never becomes
-the primary. To see the receiver's replication state, run *haven status* on a cluster node or *systemctl status haven-mirror* on the
-receiver.
+The receiver connects to each cluster node in turn until it finds the primary, which is the node that runs the group containing the mirror.
+After a failover or switchover, the receiver replicates from the new primary. The cluster never waits for a receiver to catch up, and a
+receiver never becomes the primary. To see the receiver's replication state, run *haven status* on a cluster node or
+*systemctl status haven-mirror* on the receiver.
 
 While the _haven-mirror_ service runs, the mirrored directory is read-only for all other programs, as on a cluster node that is a replica.
 If files are changed on the receiver anyway, they are set aside (quarantined) in a directory named _.haven_. This quarantine directory is
@@ -63,8 +63,9 @@ You can make two kinds of changes to the generated file:
 
 *haven files --receiver* prints the configuration file. Besides _name_, _owners_ (the addresses of the nodes), _port_ and _key_, a *mirror*
 section accepts these settings of *haven-mirror*(5): *exclude*, *scrub*, *scrub-rate*, *keep-deleted*, *keep-deleted-size*, *on-change*,
-*on-change-delay* and *security-attributes*. The setting *owners* of a node is called *file-owners* on a receiver. After you change one of
-them in the cluster, generate the file again and restart the receiver.
+*on-change-delay* and *security-attributes*. In the cluster's configuration, *owners* has a different meaning: it selects whether file
+ownership is replicated by number or by name. In the receiver's file, that setting is called *file-owners*. After you change any of these
+settings in the cluster, generate the receiver's file again and restart the receiver.
 
 # EXIT STATUS
 

@@ -53,8 +53,8 @@ The *web* { } section has no name and may appear once. Changes to this section t
 
 *trust-local* = *yes*|*no*
 	Whether clients on the node itself are treated as if they were listed in *trusted*. With *yes*, any local user can read the status over
-	HTTP, regardless of the *viewers* setting in *haven.conf*(5). A request that has a *Forwarded*, *X-Forwarded-\**, *X-Real-IP* or *Via*
-	header never counts as local. Default: yes.
+	HTTP, even a user to whom the *viewers* setting in *haven.conf*(5) does not grant access. A request that has a *Forwarded*,
+	*X-Forwarded-\**, *X-Real-IP* or *Via* header is assumed to have come through a proxy, and never counts as local. Default: yes.
 
 *proxies* = _LIST_
 	Addresses and networks from which reverse proxies connect. See *REVERSE PROXIES*. At most 16 entries. Default: none.
@@ -107,8 +107,8 @@ is true, *503* if the condition is false, or *404* if the group does not exist.
 	Default: 30s.
 
 	If _LIMIT_ is a duration, such as *5s* or *2m*, it is the maximum age of the data that a query on the replica sees. haven also counts as
-	lag any time in which the replica receives nothing from the primary. The same applies to the time since the replica last reported its
-	state to haven. Even a healthy replica of an idle database can therefore show a lag of about 3 s, so do not use a limit below *5s*.
+	lag any time in which the replica receives nothing from the primary. The time since the replica last reported its state to haven counts
+	as lag too. Even a healthy replica of an idle database can therefore show a lag of about 3 s, so do not use a limit below *5s*.
 
 	If _LIMIT_ is an amount of data, it specifies how much of the primary's transaction log the replica is allowed to be missing. For
 	PostgreSQL, give the limit in bytes, optionally with the unit *kB*, *MB*, *GB* or *TB* (powers of 1024). For MariaDB, give the limit as
@@ -160,8 +160,8 @@ A program authenticates with the header *Authorization: Bearer* _TOKEN_. Create 
 token, delete its line from the users file. Tokens are accepted only over TLS. An unknown token results in status *401*.
 
 To give a command, send a *POST* request to the path */order*. The body is a JSON request object, as described in *haven-socket*(7). The
-commands that the dashboard offers are accepted. The response has status 200 and contains the response object of havend, whose member *ok*
-tells whether the command was accepted. A read-only account gets status *403*.
+path accepts the same commands as the dashboard; they are listed under *DESCRIPTION*. The response has status 200 and contains the response
+object of havend, whose member *ok* tells whether the command was accepted. A read-only account gets status *403*.
 
 ```
 curl -H "Authorization: Bearer $TOKEN" -d '{"command": "move", "group": "web", "node": "beta"}' https://alpha:6943/order
@@ -180,22 +180,23 @@ A request from an address in *proxies* never counts as local. haven-web reads th
 	uses the last one that is not in *proxies*. Without this header, the client is not trusted.
 
 *X-Forwarded-Proto*
-	With the value *https*, logins and API tokens are accepted even though the proxy connects over plain HTTP. If that connection crosses a
-	network, let the proxy connect to *tls-port* instead.
+	With the value *https*, logins and API tokens are accepted even though the proxy connects over plain HTTP. If the proxy reaches
+	haven-web over a network, configure the proxy to connect to *tls-port* instead, so that passwords and tokens are not sent unencrypted.
 
 *X-Forwarded-Host*
-	Optional. Replaces the *Host* header, so the name must be listed in *hosts*.
+	Optional. haven-web checks the host name in this header instead of the one in the *Host* header, so the name must be listed in the
+	*hosts* setting.
 
 The proxy must set *X-Forwarded-For* and *X-Forwarded-Proto* in every request, because it would otherwise pass on values that the client has
-chosen. Any process that can connect from a listed address can set these headers too.
+chosen. Any other process that can connect from an address in *proxies* can set these headers too, and can thus pose as a trusted client.
 
 The dashboard uses relative URLs, so the proxy can publish it under any path prefix that ends with a slash. The proxy must remove that
 prefix from the request, and must not buffer the response of */live*. nginx turns off buffering for that response automatically.
 
 # LOGGING
 
-haven-web writes logins, logouts and failed logins to the log of havend. The name of an unknown user is not logged, because it might be a
-password. At most five rejected API tokens are logged per second.
+haven-web writes logins, logouts and failed logins to the log of havend. The name of an unknown user is not logged, because the user might
+have typed a password into the name field. At most five rejected API tokens are logged per second.
 
 ```
 web: login from 10.0.0.50: user anna

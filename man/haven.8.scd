@@ -85,8 +85,8 @@ _leader_ is the node that makes decisions for the cluster; the leader is not nec
 
 	- *timing*: the cluster has automatically adjusted the heartbeat interval (the *heartbeat* setting) and the failure timeout (the *dead*
 	  setting).
-	- *held*: haven was busy or blocked, and sent its heartbeats late. A node may run groups only while it holds a lease, which heartbeats
-	  renew. haven reports a delay that exceeds a quarter of the lease time.
+	- *held*: haven was busy or blocked, and sent its heartbeats late. A node may run groups only while it holds a lease, a time-limited
+	  permission that heartbeats renew. haven records this event if the delay exceeds a quarter of the lease's duration.
 	- *disk-down*: a node cannot write to its state directory because the disk is full, read-only or broken. The node cannot vote in leader
 	  elections or be the leader until a *disk-up* event reports that the disk works again.
 
@@ -105,12 +105,12 @@ _leader_ is the node that makes decisions for the cluster; the leader is not nec
 	in this node's own *node* section. The command then lists the services that *watch* sections monitor on each host. For each service, it
 	shows any *ack*, *silence* or *disable* command that suppresses its alerts, with the operator's comment. The state *unknown* means that
 	the check has no result yet; it does not mean that the check has failed. If another node runs the checks of a *watch* section, the
-	output shows the age and the text of a result only for failures.
+	output shows the age and the message of a check result only if the check has failed.
 
 	With *--json*, the output includes the array *others*, which lists the health checks of the other nodes and of the groups that run
 	there. The dashboard also shows these checks. Each element has the members *node*, *group* (null for a check of the node), *name*,
-	*state*, *age_us* and *text* (only for a failure). The state is *unknown* if the node is offline, or runs a release that does not share
-	its results.
+	*state*, *age_us* and *text* (only for a failure). The state of such a check is *unknown* if its node is offline, or runs an older
+	release of haven that does not send check results to other nodes.
 
 *checks* *--try* _CHECK_ [*--json*]
 	Runs a health check once and prints the result. _CHECK_ is written as described in *haven-checks*(7). havend need not be running. The
@@ -128,8 +128,8 @@ _leader_ is the node that makes decisions for the cluster; the leader is not nec
 *lvs* [*--json*]
 	Prints the load-balancing tables of this node's directors (see *haven-director*(5)). For each virtual service, it lists the real servers
 	with their weights, connections and rates, and, for a server that is not in use, the reason. The command also reports any differences
-	between the table in the kernel and the table that haven intends to set up. On a standby node, haven sets up virtual services in advance
-	to prepare for a failover, and the command shows those services.
+	between the table in the kernel and the table that haven intends to set up. On a standby node, the command shows the virtual services
+	that haven has set up in advance to prepare for a failover.
 
 	If the table is large, or if the director uses nftables, the connection counters can be up to two seconds old. With *--json*, the member
 	*read_ms_ago* gives the age of the counters in milliseconds.
@@ -199,8 +199,9 @@ takes two to four bytes).
 	*haven-mirror*(8).
 
 *mirror* *list*|*verify*|*wait*|*deleted*|*restore* [_PATH_...] [*--repair*] [*--timeout* _DURATION_] [*--since* _DURATION_] [*--json*]
-	Lists the files of a mirror that are not replicated, compares all copies by checksum, waits until all replicas are up to date, or lists
-	and restores deleted files. See *COMMANDS* in *haven-mirror*(5).
+	Operates on a mirrored directory. *list* shows the files that are not replicated, *verify* compares all copies by checksum, and *wait*
+	waits until all replicas are up to date. *deleted* lists deleted files, and *restore* restores them. See *COMMANDS* in
+	*haven-mirror*(5).
 
 # SWITCHOVER, FENCING AND MAINTENANCE
 
@@ -230,9 +231,9 @@ takes two to four bytes).
 	as for a real failure. *haven status* shows the time, the nodes and the result of the last drill.
 
 	The test client opens TCP connections to the first virtual IP of the group. The client connects to _PORT_ or, if you give no port, to
-	the port of the group's first *tcp* or *tls* check. If you give no port and the group has no such check, even a refused connection
-	counts as a response. A drill does not measure the time that haven needs to detect a crashed node (the *dead* timeout). After a real
-	crash, the outage is the time measured by the drill plus the *dead* timeout.
+	the port of the group's first *tcp* or *tls* check. If you give no port and the group has no such check, the drill tests only whether
+	the virtual IP is reachable: even a refused connection counts as a response. A drill does not measure the time that haven needs to
+	detect a crashed node (the *dead* timeout). After a real crash, the outage is the time measured by the drill plus the *dead* timeout.
 
 	A drill is refused, and nothing is changed, in these cases:
 
@@ -267,9 +268,9 @@ takes two to four bytes).
 	an error.
 
 *online* _NODE_ [*-w*|*--wait*] [*--timeout* _DURATION_]
-	Allows a node in the standby state to run groups again. With *--wait*, the command returns when the node is online and the groups that
-	return to it immediately have finished starting. The command does not wait for a delayed failback, such as the failback to a node
-	on which havend has just started. Use *haven wait group* _GROUP_ *started on* _NODE_ to wait for such a failback.
+	Allows a node in the standby state to run groups again. With *--wait*, the command returns when the node is online and every immediate
+	failback to the node is complete. The command does not wait for a delayed failback, such as the failback to a node on which havend has
+	just started. Use *haven wait group* _GROUP_ *started on* _NODE_ to wait for such a failback.
 
 *fence* _NODE_ [*-y*, *--yes*]
 	Makes the leader power off the node through its fence devices (see *haven-fencing*(5)), and waits until a status query confirms that the
@@ -327,13 +328,15 @@ takes two to four bytes).
 
 	A reload also affects dependent groups: groups on the same node that name the changed group in their *after* setting. haven stops the
 	dependent groups, applies the change, and then starts the dependent groups again. If only virtual IPs have changed, the dependent groups
-	keep running. If the group that you changed fails to start again, the groups that depend on it fail as well. If a dependent group fails
-	to stop, haven postpones your change until that dependent group has stopped. While the change is postponed, the group that you changed
-	keeps running with its old configuration. haven also restarts any other dependent groups that it had already stopped for the reload. If
-	a resource of the changed group fails while the reload is postponed, haven does not restart the resource, and marks the group as failed.
+	keep running. If the group that you changed fails to start again, the groups that depend on it fail as well.
 
-	With *--confirm*, the previous configuration is restored automatically unless you run *haven confirm* within _DURATION_. This rollback
-	does not include the ldirectord configuration files that directors use.
+	If a dependent group fails to stop, haven postpones your change until that dependent group has stopped. While the change is postponed,
+	the group that you changed keeps running with its old configuration. If haven has already stopped other dependent groups for the reload,
+	it starts them again in the meantime. If a resource of the changed group fails while the reload is postponed, haven does not restart the
+	resource, and marks the group as failed.
+
+	With *--confirm*, the previous configuration is restored automatically unless you run *haven confirm* within _DURATION_. If a load
+	balancer (director) reads an ldirectord configuration file, the rollback does not undo changes to that file.
 
 *confirm*
 	Confirms the configuration that *haven reload --confirm* or *haven apply --confirm* has loaded, and cancels the automatic rollback.
@@ -350,7 +353,7 @@ takes two to four bytes).
 	- A group that runs on this node is missing from the configuration file.
 	- A database has been renamed in the configuration file.
 	- An ldirectord configuration file is invalid.
-	- etcd's storage is full while the cluster depends on etcd (*arbiter etcd*) for quorum, because the other node is offline.
+	- The other node is offline, so this node needs the vote of etcd (*arbiter etcd*) for its quorum, but etcd's storage is full.
 
 *detach*
 	Stops havend on this node and leaves the node's groups running. The groups are not monitored and do not fail over until you start havend
@@ -361,18 +364,19 @@ takes two to four bytes).
 	is the name of a *service*, *process*, *script*, *ocf*, *filesystem* or *nfs* section; promotable agents are not supported. For a
 	database server, see *haven-database*(8).
 
-	As during a reload, haven also restarts the resources that are listed after _RESOURCE_, and the dependent groups on the same node. Virtual
-	IPs stay up. Groups that name _GROUP_ in their *restart-with* setting are restarted too, regardless of the node on which they run. The
-	restart does not count toward the group's *restart* limit. If the resource does not stop or does not start again, the command reports
-	the error, and haven handles it like any other failure. The command is refused if a resource that it would stop is in maintenance.
+	haven also restarts the resources that are listed after _RESOURCE_ in the group, and the groups on the same node that name _GROUP_ in
+	their *after* setting. Virtual IPs stay up. Groups that name _GROUP_ in their *restart-with* setting are restarted too, regardless of
+	the node on which they run. The restart does not count toward the group's *restart* limit. If the resource does not stop or does not
+	start again, the command reports the error, and haven handles it like any other failure. The command is refused if a resource that it
+	would stop is in maintenance.
 
 ## Adding and removing nodes
 
 To add a node, add it to the configuration, copy the configuration and the key to the new node, and start *havend* there. Do not run
 *haven init* on the new node. Then run *haven apply*, or *haven reload* on each of the other nodes. To remove a node, stop
 *havend* on that node, and run *haven apply --remove-node* _NODE_ on another node. At least two nodes must remain.
-haven keeps using the old list of nodes to compute the quorum until all nodes in the new list are online and have the same configuration. An
-event reports the change.
+haven keeps using the old list of nodes to compute the quorum until all nodes in the new list are online and have the same configuration.
+*haven events* shows when the new list has taken effect.
 
 If the cluster uses a quorum disk (*arbiter disk*), the disk must have been formatted with room for the new nodes (see
 *haven disk init --nodes*). If fence devices act as the quorum tiebreaker (*arbiter fence*), you can add or remove nodes only while havend
@@ -400,10 +404,10 @@ or edit the key file as follows. After each step, copy the file to all nodes and
 
 Two nodes can communicate as long as they have one key in common, regardless of which node received the new key first.
 
-A witness reads its key files only at startup. If the cluster uses a witness, restart the witness after each of the three steps, so that it
-reads the changed key file. With all nodes up, these restarts do not interrupt the cluster. If the cluster uses a quorum disk (*arbiter
-disk*), keep all nodes up, and wait at least one second before you delete the old key. The pause gives each node time to rewrite its data on
-the quorum disk with the new key.
+A witness (the extra machine that provides a tie-breaking vote) reads its key files only at startup. If the cluster uses a witness, restart
+the witness after each of the three steps, so that it reads the changed key file. With all nodes up, these restarts do not interrupt the
+cluster. If the cluster uses a quorum disk (*arbiter disk*), keep all nodes up, and wait at least one second before you delete the old key.
+The pause gives each node time to rewrite its data on the quorum disk with the new key.
 
 # VALIDATING AND IMPORTING A CONFIGURATION
 
@@ -446,7 +450,8 @@ the quorum disk with the new key.
 
 	The simulation takes dependencies into account. If group A cannot run, groups with *after = A* cannot start, and groups with
 	*restart-with = A* stop. In the output of *--json*, a group with *everywhere = yes* has the member *instances*, which lists the nodes
-	that run the group. A replicated group has the member *replicas*, which lists the group's online nodes other than the active node.
+	that run the group. A group with replicated data has the member *replicas*, which lists the group's online nodes other than the active
+	node.
 
 	The exit status is 1 if a group cannot run on any node, either in the healthy cluster or after the failure of a single node.
 
@@ -522,14 +527,14 @@ the quorum disk with the new key.
 	to the same users file. The token is not stored, so it cannot be shown again. See *API TOKENS* in *haven-web*(5).
 
 *init* [*-n*|*--node* _NODE_] [*--state-dir* _DIR_] [*--force*|*--if-missing*]
-	Creates the node's persistent state in _DIR_ (default: _/var/lib/haven_). Run it once, before havend starts for the first time. These files
-	record how the node has voted in leader elections, so that the node never votes twice in one election. A node that starts without these
-	files cannot vote at first; the other nodes restore its vote automatically. With *--if-missing*, existing state is left as it is
-	and is not an error.
+	Creates the node's persistent state in _DIR_ (default: _/var/lib/haven_). Run it once, before havend starts for the first time. The
+	state files record how the node has voted in leader elections, so that the node never votes twice in one election. A node that starts
+	without these files cannot vote at first; the other nodes restore its vote automatically. With *--if-missing*, existing state is left as
+	it is and is not an error.
 
 	*--force* overwrites existing state files, provided that no havend is using them. *--force* does not delete the files of a replicated
-	database on the node. However, haven then treats those database files as if they had existed before haven was set up (see *First start*
-	in *haven-databases*(5)).
+	database on the node. However, haven no longer knows that it has managed those database files. *First start* in *haven-databases*(5)
+	describes how haven handles data that it finds on a node.
 
 *invite* [*--within* _DURATION_] [*-n*|*--node* _NODE_]
 	Allows a new server to join the cluster. The command prints a *haven join* command line, with an address and a one-time token, to run on
@@ -545,12 +550,12 @@ the quorum disk with the new key.
 	heartbeat link. haven also appends the node to the *nodes* setting of each group that lists all existing nodes. The configuration is
 	changed only after the node has joined.
 
-	After the node has joined, *invite* runs *haven apply* if havend is running. If that fails, *invite* reloads only the local
+	After the node has joined, *invite* runs *haven apply* if havend is running. If *haven apply* fails, *invite* reloads only the local
 	configuration, and prints the command to run for each of the other nodes.
 
-	If a two-node cluster has a quorum tiebreaker (an *arbiter* section), stop *havend* on both nodes before you add a third node. Three
-	nodes use no tiebreaker, and you cannot remove the tiebreaker from a running cluster. If you must stop havend, *haven invite* tells you
-	so before it invites the node.
+	If a two-node cluster has a quorum tiebreaker (an *arbiter* section), stop *havend* on both nodes before you add a third node. A
+	three-node cluster does not use a tiebreaker, and you cannot remove the tiebreaker from a running cluster. If you must stop havend,
+	*haven invite* tells you so before it invites the node.
 
 *join* _ADDRESS_ [_WORD_]
 	Run this command on the new server. It fetches the configuration and the key from the server on which *invite* is waiting, installs
@@ -563,9 +568,9 @@ the quorum disk with the new key.
 	the transfer, so a third party can neither read nor modify the data.
 
 	On the inviting node, the unprivileged program _haven-join_ accepts connections, but only while an invitation is open. haven-join
-	listens on the first address in the node's *address* setting. Its TCP port has the same number as the UDP heartbeat port (the *port*
-	setting, default: 694). If that port is in use, haven-join chooses another port, which then appears in the printed command line.
-	Firewalls must allow the new server to reach this port.
+	listens on the first address in the node's *address* setting. The TCP port of haven-join has the same number as the UDP heartbeat port
+	(the *port* setting, default: 694). If that port is in use, haven-join chooses another port, which then appears in the printed command
+	line. Firewalls must allow the new server to reach this port.
 
 # QUORUM DISK
 
@@ -579,7 +584,8 @@ the quorum disk with the new key.
 	its slot on the disk does not become available to another node.
 
 	*haven disk init* refuses to format a device that is mounted or too small, or to which a cluster node is currently writing. If the device
-	contains a file system, a partition table, an existing arbiter area or any other data, the command overwrites it only with *--force*.
+	contains a file system, a partition table, the data of an earlier *haven disk init* or any other data, the command overwrites it only
+	with *--force*.
 
 *disk* *show* _DEVICE_ [*--json*]
 	Prints which cluster the quorum disk _DEVICE_ belongs to, and the last record that each node wrote to it. The disk counts as one vote in
@@ -620,8 +626,7 @@ A duration is a number followed by one of the units *us*, *ms*, *s*, *m*, *h* or
 *haven status --json* prints one object, and *haven events --json* prints one object per event. Later releases might add members (keys) to
 these objects, but never rename existing ones. *STATUS AND EVENT OBJECTS* in *haven-socket*(7) describes the members.
 
-Every command accepts *--json*. *haven-scripts*(7) describes the output, which tells whether a command has changed
-anything.
+Every command accepts *--json*. A script can tell from the JSON output whether the command has changed anything; see *haven-scripts*(7).
 
 # EXIT STATUS
 
