@@ -14,8 +14,9 @@ check KIND { setting = value }
 ```
 
 The checks of a node run in one unprivileged process, _haven-checker_ (the _checker_). Each director (load balancer) has its own additional
-checker process, and so do commands with a *user* setting. Checks run concurrently, so a slow check does not delay the others. Only the checker parses the responses of the checked
-services. A response is limited to 64 KiB of headers and 1 MiB of body, and must arrive within the check's *timeout*.
+checker process. *command* checks that have a *user* setting also run in a separate checker process. Checks run concurrently, so a slow
+check does not delay the others. Only the checker parses the responses of the checked services. A response is limited to 64 KiB of headers
+and 1 MiB of body, and must arrive within the check's *timeout*.
 
 ## States
 
@@ -24,9 +25,8 @@ after the number of consecutive failures given by the *fall* setting.
 
 A _local error_ is a problem on the checking node that prevents a probe, such as no free file descriptor, a missing source address, or a
 checker that is not running. A local error is not treated as a failure of the service, and the check keeps its state. However, the state of
-the check becomes _unknown_ after as many consecutive local errors as the *fall* setting specifies. On an overloaded machine, for example,
-the process that runs the checks can itself stall. If a probe fails during such a stall, haven discards the result and repeats the probe
-once.
+the check becomes _unknown_ after as many consecutive local errors as the *fall* setting specifies. On an overloaded machine, the process
+that runs the checks can itself stall. If a probe fails during such a stall, haven discards the result and repeats the probe once.
 
 A service might need some time to open its port after its group has started. For a grace period after the start of the group, haven
 therefore does not treat a refused connection as a failure of the group. The grace period ends as soon as the check is up for the first
@@ -88,8 +88,8 @@ These settings apply to all check types.
 *penalty* = _NUMBER_
 	While this check is down, haven prefers to run groups on other nodes. The setting is allowed only for checks in a *node* section. A
 	group's *preference* setting gives each node a score, and the group runs on the node with the highest score. While the check is down,
-	haven subtracts the penalty from this node's score in every group, but the node can still run groups. With *penalty = 0*, haven excludes
-	the node instead: the node cannot run any group while the check is down. Range: 0 to 1000. Default: 0.
+	haven subtracts the penalty from this node's score in every group, but the node can still run groups. With *penalty = 0*, a check that
+	is down overrides the scores: the node then runs a group only if no healthy node can run that group. Range: 0 to 1000. Default: 0.
 
 *interval* = _TIME_
 	Time between probes. haven might start a probe slightly late, so that it can start the probes of many checks together. This delay is at
@@ -103,9 +103,9 @@ These settings apply to all check types.
 
 *timeout* = _TIME_
 	A probe fails if it has not finished within this time. The timeout must not exceed the *interval* setting. This limit does not apply to
-	checks of a load balancer's real servers (in a *pool* section), or to checks in a *node* section. These checks skip the
-	probes that are due while a probe is still running. Range: 10ms to 1h. Default: 1s. If *interval* is shorter than 1s, the default is
-	*interval*.
+	checks of a load balancer's real servers (in a *pool* section), or to checks in a *node* section. If a probe of such a check is still
+	running when the next probe is due, haven skips the next probe. Range: 10ms to 1h. Default: 1s. If *interval* is shorter than 1s, the
+	default is *interval*.
 
 *fall* = _NUMBER_
 	Number of consecutive failures after which the check is down. Range: 1 to 64. Default: 3.
@@ -293,8 +293,8 @@ finishes within the default *timeout* of one second, so set a longer timeout.
 	A *mon* monitor also receives these environment variables:
 
 	- MON_LAST_SUMMARY and MON_LAST_OUTPUT (up to 4 KiB), which contain the output of the previous probe.
-	- MON_LAST_FAILURE, MON_FIRST_FAILURE, MON_LAST_SUCCESS and MON_FIRST_SUCCESS, which are the Unix times of these results since the
-	  checker process started.
+	- MON_LAST_FAILURE, MON_FIRST_FAILURE, MON_LAST_SUCCESS and MON_FIRST_SUCCESS, which are the Unix times of the last and first failure
+	  and of the last and first success since the checker process started.
 	- MON_STATEDIR, MON_LOGDIR and MON_CFBASEDIR, which have the same values as in Debian's mon package.
 	- MON_GROUP, which is the first host passed to the command, and MON_SERVICE, which is the program name up to the first dot.
 	- MON_DESCRIPTION and MON_DEPEND_STATUS, which are empty.
@@ -329,12 +329,13 @@ finishes within the default *timeout* of one second, so set a longer timeout.
 	use *sudo*(8) and setuid programs. haven does not test who can modify the program, so make sure that no less privileged user can write to
 	the program or its directories.
 
-	Checks with this setting run in a separate checker process, which probes no network service. Only the helper that starts the commands
-	of that checker remains root, and only while such checks exist. havend must run as root to switch to another user.
+	Checks with a *user* setting run in a separate unprivileged checker process, which probes no network service. A helper process keeps
+	root privileges, so that it can start each command as the configured user. The helper runs only while the node has checks with a *user*
+	setting. havend must run as root to switch to another user.
 
-	haven looks the user up for each probe. If the user or group does not exist, or the lookup does not finish within the *timeout*, the
-	probe is a local error (see *States*). Every node that might run the check also looks the user up every 20 s, and *haven health*
-	reports a failure as the problem *user-missing*. Default: the checker user.
+	haven looks the user up for each probe. If the user or group does not exist, or the lookup does not finish within the *timeout*, haven
+	counts the probe as an error on the checking node, not as a failure of the service (see *States*). Every node that might run the check
+	also looks the user up every 20 s, and *haven health* reports a failed lookup as the problem *user-missing*. Default: the checker user.
 
 ## check file
 

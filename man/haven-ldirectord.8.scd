@@ -34,9 +34,9 @@ The cluster daemon *havend*(8) can also run a load balancer (a director) from an
 - If havend is starting, *haven-ldirectord* waits for it. If havend is running but does not answer, *haven-ldirectord* refuses all commands.
 
 A *haven-ldirectord* daemon might start before havend, for example at boot. When havend starts to use the same ldirectord file, havend takes
-over the kernel's IPVS table. The *haven-ldirectord* daemon then exits within one *checkinterval*. The *haven-ldirectord* daemon does not
-exit while havend is not managing this node's IPVS table. havend does not manage the table if the load balancer's group is stopped or can
-never run on this node.
+over the kernel's IPVS table. The *haven-ldirectord* daemon then exits within one *checkinterval*. However, if the haven resource group that
+contains the load balancer is stopped or can never run on this node, havend does not take over the table, and the *haven-ldirectord* daemon
+keeps running.
 
 # OPTIONS
 
@@ -52,9 +52,9 @@ never run on this node.
 # COMMANDS
 
 *start*
-	Start the daemon if it is not running. The command returns when the table is set up, so a virtual IP address can be added immediately
-	afterwards. If the kernel rejects part of the table, the command returns anyway, and the daemon retries the rejected entries every 3
-	seconds.
+	Start the daemon if it is not running. The command returns when the kernel's IPVS table is set up, so a virtual IP address can be added
+	immediately afterwards. If the kernel rejects part of the table, the command returns anyway, and the daemon retries the rejected entries
+	every 3 seconds.
 
 *stop*
 	Stop the daemon. Its virtual services are removed from the table, except those with *cleanstop = no*. Unlike in ldirectord, the command
@@ -82,8 +82,8 @@ never run on this node.
 	*haven-ldirectord* asks a running havend whether it uses the same configuration file, and exits with 1 if havend does not answer.
 
 2
-	The configuration file is invalid. The *stop* command never exits with 2, because it works even with an invalid file. "Error [PID]
-	reading file FILE at line N: ..." is printed on standard error.
+	The configuration file is invalid. The command prints "Error [PID] reading file FILE at line N: ..." on standard error. The *stop*
+	command never exits with 2, because it works even with an invalid file.
 
 3
 	The *status* command found that the daemon is not running.

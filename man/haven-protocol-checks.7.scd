@@ -348,8 +348,8 @@ and 2 s, and then every 4 s. The check ignores responses that do not belong to i
 
 Checks that a RADIUS server accepts a password login (PAP, RFC 2865). The request is retransmitted after 500 ms, 1 s and 2 s, and then every
 4 s. This node's address must be configured as a client on the RADIUS server. The request is signed (Message-Authenticator), and the
-response must be signed too. If only responses without a correct signature arrive, the probe fails with the reason *bad-answer*. If the
-*secret* setting is wrong, most servers do not respond at all, and the probe fails with the reason *silent*.
+response must be signed too. If the server responds, but none of its responses has a correct signature, the probe fails with the reason
+*bad-answer*. If the *secret* setting is wrong, most servers do not respond at all, and the probe fails with the reason *silent*.
 
 *address* = _HOST_
 	Server to connect to. Required.

@@ -76,9 +76,10 @@ these secrets with three asterisks:
 
 haven also removes these secrets, and the contents of the *password-file* or *token-file* of a fence device or an alert, from the output of
 checks, scripts and agents and from the replies of servers. The secrets therefore do not reach the status, the events, the log or an alert.
-This applies to secrets of at least six characters that are quoted literally. A header, variable or fence option counts as a secret here only
-if its name suggests one, or if its value contains a password. Processes, hooks and alert programs write directly to havend's standard error,
-and haven does not filter that output, except in *haven report*.
+haven removes a secret from output only if the secret has at least six characters and appears there unchanged. The value of a header,
+environment variable or fence option is removed only if its name contains a word such as *pass* or *token*, or if the value contains a
+password. Processes, hooks and alert programs write directly to havend's standard error, and haven does not filter that output, except in
+*haven report*.
 
 Other users of the machine can see the arguments of a running command, so prefer a file or an environment variable for a password.
 
@@ -119,9 +120,9 @@ remove nodes, replace the cluster key, and change a node's heartbeat links, one 
 
 	The profile of a new cluster defaults to *auto*, provided that its configuration contains none of the timing settings *profile*,
 	*heartbeat*, *dead* and *warn*. If *auto* is in effect only by default, adding one of these settings to any node's file suspends
-	automatic tuning. So does a node that runs an old haven release in which *auto* is not the default. If you write *profile = auto*
-	explicitly, tuning continues in both cases. While tuning is suspended, the cluster uses a heartbeat interval of 100ms and a failure
-	timeout of 500ms.
+	automatic tuning. Tuning is also suspended while any node runs an old haven release in which *auto* is not the default. If you write
+	*profile = auto* explicitly, tuning continues in both cases. While tuning is suspended, the cluster uses a heartbeat interval of 100ms
+	and a failure timeout of 500ms.
 
 	If *profile* is omitted, the fixed *default* profile is used instead of *auto* in these cases:
 
@@ -156,8 +157,8 @@ remove nodes, replace the cluster key, and change a node's heartbeat links, one 
 	requires 50 per second, as many as with the *fast* profile.
 
 	With *dead-least = 0s*, haven chooses the lower limit itself. The limit is normally 170ms, a timeout that requires only ten heartbeats per
-	second. With more than about 170 virtual IPs, haven raises the limit, up to 500ms. The longer timeout gives a restarted haven-core
-	process enough time to regain control of all the virtual IPs. Range: 0s to 1s. Default: 0s.
+	second. With more than about 170 virtual IPs, haven raises the limit, up to 500ms. If haven-core (the havend process that manages the
+	node's resources) is restarted, it needs the extra time to regain control of all the virtual IPs. Range: 0s to 1s. Default: 0s.
 
 *warn* = _TIME_
 	Warning threshold for a heartbeat link. haven issues a warning when no heartbeat has arrived on a link for this long. The value must lie
@@ -169,7 +170,8 @@ remove nodes, replace the cluster key, and change a node's heartbeat links, one 
 	that it has not yet heard from. Range: 0s to 1h. Default: 10s.
 
 *port* = _NUMBER_
-	UDP port for heartbeats. *haven apply* uses the TCP port with the next number (65534 if this is 65535). Range: 1 to 65535. Default: 694.
+	UDP port for heartbeats. *haven apply* uses the TCP port whose number is one higher, or TCP port 65534 if *port* is 65535.
+	Range: 1 to 65535. Default: 694.
 
 *multicast-group* = _LIST_
 	Multicast address to which heartbeats are sent on multicast links. Give one IPv4 address, one IPv6 address, or one of each. Several
@@ -181,7 +183,7 @@ remove nodes, replace the cluster key, and change a node's heartbeat links, one 
 	on the local network. Add 1 for each router on the path. Range: 1 to 255. Default: 1.
 
 *apply* = *yes*|*no*
-	Whether root on any node may change the configuration and the key of this node, and collect its logs. See *haven-apply*(8).
+	Whether root on any node may change this node's configuration and cluster key, and collect this node's logs. See *haven-apply*(8).
 	Default: yes.
 
 *operators* = _LIST_
@@ -268,8 +270,9 @@ share no cable and no switch are recommended. A node can have at most 8 links of
 
 *initial-state* = *online*|*standby*
 	State of the node when it is added to the cluster. With *standby*, the node votes but runs no groups until you run *haven online*
-	_NODE_. The setting takes effect only once, because the cluster remembers the state across restarts. *haven prove* places no group on
-	a node that has the value *standby*, so remove the setting when the node is in service. Default: online.
+	_NODE_. The setting takes effect only once, because the cluster remembers the state across restarts. However, *haven prove*, which
+	simulates node failures, always assumes that a node with *initial-state = standby* runs no groups. Remove the setting once the node is
+	in service, so that the simulation matches the cluster. Default: online.
 
 # QUORUM AND SPLIT BRAIN
 
@@ -287,7 +290,8 @@ itself. A network partition can therefore cause a group to run on both nodes.
 
 Prevents split brain in a cluster of four or more nodes without a tiebreaker. Groups run only while more than half of the nodes can
 communicate, as in a cluster with an odd number of nodes. If exactly half of the nodes fail, or the network splits the cluster into equal
-halves, the groups stop on all nodes. Four nodes therefore tolerate one failure, and two with *arbiter witness*. This arbiter has no settings.
+halves, the groups stop on all nodes. A four-node cluster therefore tolerates the failure of one node; with *arbiter witness*, it would
+tolerate the failure of two nodes. *arbiter majority* has no settings.
 
 ## arbiter ping
 
@@ -297,7 +301,7 @@ the same group.
 
 *target* = _LIST_
 	Addresses that answer ping while the network is healthy, such as the router's. Node addresses and virtual IPs are not allowed. At most 8
-	addresses. Required. Every node pings each target every 20 seconds, and reports a target that does not answer as a problem.
+	addresses. Required. Every node pings each target every 20 seconds. If a target does not answer, *haven health* reports a problem.
 
 ## arbiter disk
 
@@ -306,15 +310,15 @@ with *haven disk init*, provides the tie-breaking vote. If two nodes cannot comm
 never runs on both. A failure of the disk does not affect the groups as long as the nodes can communicate with each other.
 
 The disk's tie-breaking vote is used only while a node is unreachable. To obtain the vote, the leader writes to the disk and then reads from
-it. With the default timing, the disk has 290 ms to complete both operations. If the disk takes longer, the nodes' time-limited permission
-to run groups expires, and the groups stop until the disk responds. In general, the time limit is the duration of that permission minus 1.5
-heartbeat intervals.
+it. With the default timing, the disk has 290 ms to complete both operations. If the disk takes longer, the nodes' lease (their time-limited
+permission to run groups) expires, and the groups stop until the disk responds. With any timing, the write and the read must finish within
+the duration of the lease minus 1.5 heartbeat intervals.
 
 To keep the tie-breaking vote, the leader repeatedly writes to the disk and reads from it. With the default timing, each such renewal of the
-vote may take up to 2.4 s. Renewals have more time because the vote stays valid for longer than the cluster's failure timeout: 5s by default
-(see *dead* below). *haven check* reports the time limits for obtaining and for renewing the vote, and *haven disk measure* reports the
-latency of the device. A separate process, _haven-disk_, reads the disk once per heartbeat interval, so a slow disk blocks no other haven
-process.
+vote may take up to 2.4 s. Renewing the vote may take longer than obtaining it, because the vote stays reserved for the leader for 5s by
+default (see *dead* below), which is longer than the cluster's failure timeout. *haven check* reports the time limits for obtaining and for
+renewing the vote, and *haven disk measure* reports the latency of the device. A separate process, _haven-disk_, reads the disk once per
+heartbeat interval, so a slow disk blocks no other haven process.
 
 Nodes can be added and removed while the cluster runs, as long as the arbiter's area on the disk has room for the new nodes; see
 *haven disk init --nodes*.
@@ -328,9 +332,9 @@ Nodes can be added and removed while the cluster runs, as long as the arbiter's 
 	no other node can obtain the vote until it expires. With a longer reservation, the leader keeps the vote through a longer disk outage,
 	such as a path switch of multipath storage.
 
-	However, a longer reservation slows the failover if the leader fails while it is using the disk's vote because another node is already
-	down. The next leader cannot take over the groups until the reservation has expired. When only one node fails, the failover still occurs
-	within the cluster's failure timeout (the *dead* setting in the *cluster* section).
+	However, a longer reservation can slow the failover after a second node failure. Suppose that one node is already down, and the leader
+	is using the disk's vote. If the leader then fails too, the next leader cannot take over the groups until the reservation has expired.
+	When only one node fails, the failover still occurs within the cluster's failure timeout (the *dead* setting in the *cluster* section).
 
 	*dead* in *arbiter disk* must be at least as long as *dead* in the *cluster* section. With 0s, haven uses 5s or the cluster's failure
 	timeout, whichever is longer. This setting cannot be changed while the cluster runs. Range: 0s to 1h. Default: 0s.
@@ -363,8 +367,9 @@ which it only has to read to keep the vote. The second key's name is the first k
 
 If haven's key is deleted from etcd, etcd cannot break a tie until haven has recreated the key. The leader can recreate the key only while
 more than half of the nodes are online. Restoring etcd from a backup brings back an outdated value of the key. haven notices this when a
-node reads an older value than it has read before, and then treats the key as deleted. haven does not support etcd authentication (users and
-roles). An etcd cluster whose storage is full cannot grant a new vote, so enable automatic compaction (_--auto-compaction-retention_).
+node reads an older value than it has read before. etcd then cannot break a tie until the leader has recreated the key. haven does not
+support etcd authentication (users and roles). An etcd cluster whose storage is full cannot grant a new vote, so enable automatic compaction
+(_--auto-compaction-retention_).
 
 *endpoint* = _LIST_
 	URLs of members of one etcd cluster, such as https://10.0.0.9:2379. haven tries the URLs one after another. Required.
@@ -416,7 +421,7 @@ reply from any host on the network is enough. *haven status* then shows the virt
 gateway or one of the other hosts stops replying, the virtual IP is no longer shown as verified.
 
 All nodes of the group probe the gateway periodically. If the active node no longer reaches the gateway and another node does, the group
-moves. This move happens within 30 seconds. It takes only a few seconds if heartbeats have also stopped arriving on the virtual IP's
+moves within 30 seconds. The group moves within a few seconds if heartbeats have also stopped arriving on the virtual IP's
 interface. If no node reaches the gateway, the group stays where it is.
 
 If the cluster is the IPv6 router for other hosts, the virtual IP can be a link-local address, such as fe80::1/64. The hosts use this
@@ -429,8 +434,9 @@ address for each interface.
 
 *verify* = _LIST_
 	Other hosts on the same network, such as the router. After the virtual IP has moved, haven probes these hosts to verify that they send
-	its traffic to the new node. All of them must reply. If the virtual IP has no gateway, haven monitors these hosts instead. The group
-	moves if the active node reaches none of them while another node reaches at least one. At most 8 addresses. Default: none.
+	its traffic to the new node. All of them must reply. If the virtual IP has no gateway, the nodes also probe these hosts periodically.
+	The group then moves if the active node reaches none of them while another node reaches at least one. At most 8 addresses.
+	Default: none.
 
 *probe* = *yes*|*no*
 	Whether a node verifies that the virtual IP is unused before taking it over from a failed node. The node asks by ARP or neighbor
@@ -452,7 +458,8 @@ address for each interface.
 *announce-interval* = _TIME_
 	Interval at which the active node repeats its gratuitous ARP or neighbor advertisement for as long as it has the virtual IP. Use this
 	setting if a switch or router forgets the location of the address, or misses the announcements after a failover. With 0s, haven announces
-	the address only after a move, a restored link or a conflict. Other values must be at least 1s. Range: 0s to 31d. Default: 0s.
+	the address only after the address has moved, the network link has come back up, or another host has claimed the address. Other values
+	must be at least 1s. Range: 0s to 31d. Default: 0s.
 
 *announce-repeat* = _NUMBER_
 	Number of copies of each periodic announcement. Requires *announce-interval*. Range: 1 to 20. Default: 1.
@@ -482,9 +489,10 @@ A unit that fails is restarted according to the group's *restart* setting. haven
 keep a unit stopped, use *haven stop* or *haven maintenance* instead. If systemd itself restarts the unit (Restart=), haven counts a failure
 only if the unit is not running stably again within *start-timeout*.
 
-If someone starts the unit on a node that is not running its group, *haven events* and *haven status* report this. If the group has
-*exclusive = data*, haven also stops the unit on that node, except in maintenance mode. While the manually started unit is running, no other
-node starts that unit. The resources listed after the unit in the group also wait.
+If someone starts the unit on a node that is not running its group, *haven events* and *haven status* report this. If the group must never
+run on two nodes at once (*exclusive = data*), haven also stops the unit on that node, except in maintenance mode. While the manually
+started unit is running, no other node starts that unit. Because resources start in order, the resources listed after the unit in the group
+do not start either.
 
 *warm* = *yes*|*no*
 	With *yes*, a switchover can start the service on the new node before the service has stopped on the old node. This shortens the
@@ -514,17 +522,17 @@ _NAME_ must differ from the names of the *script* and *ocf* resources in the sam
 	Environment variables for the program, each written as "NAME=VALUE". Default: none.
 
 *stop-signal* = _SIGNAL_
-	Signal that asks the program to exit, such as INT or QUIT. A program that is still starting might miss the signal. haven therefore
-	repeats the signal after 1s, 2s, 4s and so on, if the program has been running for less than *start-timeout*. Default: TERM.
+	Signal that asks the program to exit, such as INT or QUIT. A program that is still starting might miss the signal. Therefore, if the
+	program has been running for less than *start-timeout*, haven repeats the signal after 1s, 2s, 4s and so on. Default: TERM.
 
 *ready-after* = _TIME_
 	The program is considered started once it has run for this long. Range: 0s to 1h. Default: 100ms.
 
 *warm* = *yes*|*no*
-	Same as for a *service*. Default: no.
+	With *yes*, a switchover can start the program on the new node before the program has stopped on the old node. Default: no.
 
 *start-timeout* = _TIME_
-	Same as for a *service*. Range: 10ms to 1h. Default: 60s.
+	Timeout for starting. If starting the program takes longer, haven treats the start as failed. Range: 10ms to 1h. Default: 60s.
 
 *stop-timeout* = _TIME_
 	Time that the program has to exit after the stop signal. If it is still running after this time, haven kills it. Range: 10ms to 1h.
@@ -550,13 +558,13 @@ A *script* _NAME_ section in a group names a program that haven calls to start a
 	Timeout for one status query. If a query takes longer, haven treats the query as failed. Range: 10ms to 1h. Default: 20s.
 
 *warm* = *yes*|*no*
-	Same as for a *service*. Default: no.
+	With *yes*, a switchover can start the service on the new node before the service has stopped on the old node. Default: no.
 
 *start-timeout* = _TIME_
-	Same as for a *service*. Range: 10ms to 1h. Default: 60s.
+	Timeout for starting. If starting the service takes longer, haven treats the start as failed. Range: 10ms to 1h. Default: 60s.
 
 *stop-timeout* = _TIME_
-	Same as for a *service*. Range: 10ms to 1h. Default: 60s.
+	Timeout for stopping. If stopping the service takes longer, haven treats the stop as failed. Range: 10ms to 1h. Default: 60s.
 
 # STORAGE, DATABASES, LOAD BALANCING AND HEALTH CHECKS
 
