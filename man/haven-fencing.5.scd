@@ -7,8 +7,8 @@ haven-fencing - watchdogs and fence devices in a haven cluster
 # DESCRIPTION
 
 A node that stops responding might still be running and writing data. Fencing resets that node or powers it off, so that another node can
-safely start the groups that have *exclusive = data*. This page describes the sections of *haven.conf*(5) that configure fencing. They are
-written at the top level of the file, outside any group.
+safely start the resource groups that must never run on two nodes (those with *exclusive = data*). This page describes the sections of
+*haven.conf*(5) that configure fencing. They are written at the top level of the file, outside any group.
 
 # SECTIONS
 
@@ -34,7 +34,7 @@ and tries again every 10 s.
 In a cluster that uses *arbiter ping* or *arbiter none*, an unresponsive node has not necessarily been reset when its watchdog timeout has
 passed. The node might be running on the other side of a network partition, where it continues to send keepalives to its own watchdog. The
 watchdog settings cannot be changed while havend runs. Once armed, the watchdog is disarmed only by a clean shutdown of havend or by
-*haven detach*.
+*haven detach*, which stops havend and leaves the resources running.
 
 *device* = _PATH_
 	The watchdog device. Other programs must not have the device open. In particular, make sure that systemd does not use it: see
@@ -65,7 +65,7 @@ started havend waits for the time in the *start-wait* setting, and can then fenc
 *arbiter fence*, a node never obtains quorum by powering off a peer that it has not heard from since havend started.
 
 haven powers a node off automatically at most three times in ten minutes. After the third time, the node is powered off only if you run
-*haven fence*. While this limit applies to a node that is online, *haven health* lists the problem *fence-limit-reached*.
+*haven fence*. If a node is online but has reached the limit, *haven health* lists the problem *fence-limit-reached*.
 
 *agent* = _PROGRAM_
 	The fence agent: the name of a program in /usr/sbin, an absolute path, *stonith:*_PLUGIN_ (see *STONITH PLUGINS*), or the keyword *disk*
@@ -77,11 +77,11 @@ haven powers a node off automatically at most three times in ten minutes. After 
 *list-nodes* = *yes*|*no*
 	With *yes*, haven asks the device which of the nodes in the *node* setting it currently controls. To do so, haven runs the agent's
 	*list* action before it uses the device. The device controls a node if a line of the output begins with the node's *plug*, or with the
-	node's name if it has no plug. In the second case, the name is passed to the agent as the plug. Default: no.
+	node's name if it has no plug. For a node without a plug, haven passes the node's name to the agent as the plug. Default: no.
 
 	If a device does not list the node that is to be fenced, haven uses none of the devices at that *level*, and tries the next level. Give
-	alternative devices different levels, for example two hypervisors between which the nodes can migrate. *haven health* reports a node
-	that no level can fence.
+	alternative devices different levels, for example two hypervisors between which the nodes can migrate. *haven health* reports a problem
+	if a node cannot be fenced at any level.
 
 *level* = _NUMBER_
 	Order in which haven tries the fence devices of a node, starting with level 1. All devices of the same level are used together, which is
@@ -115,9 +115,11 @@ haven powers a node off automatically at most three times in ten minutes. After 
 	Timeout for one call of the agent. A call that takes longer is treated as a failure of the device. Range: 1s to 1h. Default: 60s.
 
 *delay* = _TIME_
-	Time to wait before fencing, so that two nodes that have lost contact do not power each other off at the same time. Without a delay, two
-	nodes could power each other off if the cluster uses *arbiter ping* or *arbiter none*. In a two-node cluster, the waiting time before a
-	node fences the other node depends on the alphabetical order of the node names:
+	Time to wait before fencing, so that two nodes that have lost contact do not power each other off at the same time. The following
+	waiting times apply with *arbiter ping* or *arbiter none*. For *arbiter fence*, see its section below. In all other clusters, only one
+	side of a network partition can fence, so haven does not wait.
+
+	In a two-node cluster, the waiting time before a node fences the other node depends on the alphabetical order of the node names:
 
 	- If the node whose name sorts first runs a group with *exclusive = data*, it fences the other node immediately.
 	- If the node whose name sorts first runs no such group, it waits for twice the *delay* before it fences the other node.
@@ -132,15 +134,14 @@ haven powers a node off automatically at most three times in ten minutes. After 
 
 	haven powers a fenced node on again only if the fence agent's metadata lists both the *reboot* and the *on* action. haven does not power
 	the node on if the metadata says that the agent requires unfencing (reconnecting a fenced node to its storage). haven also leaves a
-	fenced node off if the fence agent provides no metadata at all. Some fence agents disconnect a node from its storage or from a switch
-	instead of cutting its power, and the node that performed the fencing never reconnects the fenced node. Such agents are called storage
-	or fabric agents; examples are fence_scsi, fence_mpath, fence_brocade and fence_ifmib. *haven events* on the leader shows what each
-	fence device has done.
+	fenced node off if the fence agent provides no metadata at all. *haven events* on the cluster leader shows what each fence device has
+	done.
 
-	A storage or fabric agent disconnects the node from its storage or network, but the node keeps running. Reboot the node before you
-	reconnect it. A storage or fabric agent protects only the data on the storage from which the node was disconnected. Do not rely on such
-	an agent for replicated data. With *arbiter fence*, *haven check* refuses a configuration in which all fence devices of one *level* use
-	storage or fabric agents.
+	A storage or fabric agent disconnects a node from its storage or from a switch instead of cutting its power, so the node keeps running.
+	Examples are fence_scsi, fence_mpath, fence_brocade and fence_ifmib. The node that performed the fencing never reconnects the fenced
+	node. Reboot the fenced node before you reconnect it. A storage or fabric agent protects only the data on the storage from which the
+	node was disconnected. Do not rely on such an agent for replicated data. With *arbiter fence*, *haven check* refuses a configuration in
+	which all fence devices of one *level* use storage or fabric agents.
 
 *unfence* = *yes*|*no*
 	With *yes*, each node runs the agent's *on* action for itself when havend starts, to obtain access to the storage (unfencing). Use this
@@ -201,20 +202,22 @@ fence san {
 ```
 
 *Quorum*
-	A fenced node keeps running, and stops its groups only because it has lost the quorum. The cluster therefore needs an odd number of
-	nodes, or *arbiter* witness, disk or etcd. With *arbiter* ping, none or fence, *haven check* requires a device that cuts the power at
-	the same *level*. With *arbiter* ping or none, a node that has no access to the storage fences no other node.
+	Storage fencing does not stop the fenced node's groups. The node stops them itself when it loses quorum, so only one side of a network
+	partition may have quorum. The cluster therefore needs an odd number of nodes, or *arbiter* witness, disk or etcd. With *arbiter* ping,
+	none or fence, *haven check* requires a second fence device that cuts the power and has the same *level* as the storage agent. With
+	*arbiter* ping or none, a node that has no access to the storage fences no other node.
 
 *Disks*
 	The option *devices* must list every shared disk, separated by commas. Other data is not protected, so a replicated database or DRBD
-	device requires a power device at the same *level*. A node can fence others only if it has access to the disks itself, so list all
-	nodes in *node*. Do not combine storage fencing with *guard* = reservation (see *haven-filesystem*(5)): a disk cannot use both. That
-	setting needs no fence agent, and is the simpler choice if the disk holds only *filesystem* resources.
+	device also requires a fence device that cuts the power, with the same *level*. A node can fence others only if it has access to the
+	disks itself, so list all nodes in *node*. Do not combine storage fencing with *guard* = reservation (see *haven-filesystem*(5)): a disk
+	cannot use both. *guard* = reservation needs no fence agent, and is the simpler choice if the disk holds only *filesystem* resources.
 
 *Keys*
 	For fence_scsi, haven derives each node's reservation key from the names of the cluster and the node. To choose the keys, write *plug* =
-	{"alpha=1", "beta=2"}. fence_mpath requires this setting, and each key must equal *reservation_key* in the node's _/etc/multipath.conf_.
-	A key has up to 16 lowercase hexadecimal digits, without leading zeros. A section for a single node can use the option *key* instead.
+	{"alpha=1", "beta=2"}. fence_mpath requires you to choose the keys, and each key must equal *reservation_key* in the node's
+	_/etc/multipath.conf_. A key has up to 16 lowercase hexadecimal digits, without leading zeros. A section for a single node can use the
+	option *key* instead.
 
 *Unfencing*
 	A node unfences itself once after havend has started. The node first stops any groups with *exclusive = data* that an earlier run of
@@ -224,21 +227,22 @@ fence san {
 	stop any use of the disks that haven does not manage.
 
 	If the unfencing fails, haven assigns the node's groups with *exclusive = data* to other nodes, reports the problem *unfence-failed*,
-	and tries again every 5 s. After three failures of a device with a password, it tries every 15 minutes. The groups are also assigned to
-	other nodes if the unfencing takes over 15 s.
+	and tries again every 5 s. If the fence device has a password and has failed three times, haven tries only every 15 minutes. The groups
+	are also assigned to other nodes if the unfencing takes over 15 s.
 
 *Proof of fencing*
 	fence_scsi and fence_mpath report that a node has been fenced whenever its key is not registered. However, a disk that has no
 	reservation accepts writes even from a node without a key. haven therefore also verifies that every disk is reserved, with *sg_persist*
-	or *mpathpersist*, and treats the fencing as failed if a disk is not reserved. The readiness check includes this test. Add the option
-	*aptpl=1* for fence_scsi if the storage must keep its reservations through a power failure.
+	or *mpathpersist*, and treats the fencing as failed if a disk is not reserved. The periodic check of the fence devices (see
+	*READINESS CHECKS*) also verifies that the disks are reserved. Add the option *aptpl=1* for fence_scsi if the storage must keep its
+	reservations through a power failure.
 
 *After fencing*
 	A fenced node keeps running, but it stays fenced until it is rebooted, or until havend is stopped and started on it. Each node checks
 	its own access to the disks every 20 s, and before it receives a group in a switchover. A node without access declines the switchover,
 	and reports the problem *storage-access-revoked*. Groups without *exclusive = data* are not affected. When a fenced node is reachable
-	again, the leader logs the event *fenced-node-alive*. A group that cannot be stopped on a reachable node stays blocked, even after that
-	node has been fenced.
+	again, the leader logs the event *fenced-node-alive*. If a group fails to stop on a node that is still reachable, the group does not
+	start on another node, even after storage fencing has cut the first node off from the disks.
 
 *Changes*
 	*haven reload* refuses to enable *unfence*, or to change the agent, disks or keys of a *fence* section with *unfence* = yes, while a
@@ -265,7 +269,8 @@ The settings of the *fence* section apply with these differences:
 - The plugin gets the entries of *option* as environment variables. It gets the password of *password-file* as both *passwd* and *password*.
 - The plugin's host list must contain the node, or the name that *plug* assigns to the node. Case is ignored. haven checks the list before
   every use, because many plugins power off or reset the machine that they control, regardless of which node the request names. With
-  *list-nodes* = yes, a node that is missing from the list is not reported as a problem while another *level* lists it.
+  *list-nodes* = yes, a node that is missing from the list is not reported as a problem as long as a device at another *level* lists the
+  node.
 - *action* = reboot uses the plugin's *reset* operation, and *action* = off uses *off*. The node counts as fenced when that operation has
   succeeded.
 - *confirm* only determines whether the readiness check tests the device (*stonith -S*).
@@ -288,7 +293,8 @@ the problem without waiting for a second failure.
 	only that the agent's program, user account and password file are usable. *haven status* shows such a device as "not verified" for each
 	group whose failover depends on it.
 
-	For a STONITH plugin and with *list-nodes* = yes, each query begins with the action *list*, even with *confirm* = no.
+	If a device uses a STONITH plugin or has *list-nodes* = yes, each readiness check of the device begins with the action *list*. As an
+	exception, haven runs this action even if the device has *confirm* = no.
 
 *Rate*
 	Every 22 s, a node sends a fence device one query about each node that the device controls, one query at a time. In larger clusters the
