@@ -46,8 +46,8 @@ further step begins. For example, if you interrupt *haven database adopt*, the g
 	except in maintenance mode.
 
 *resume* _GROUP_ _NODE_
-	Ends a pause. If the pause from *haven database pause* has already ended, the first *resume* fails and says why the pause ended. The
-	failure warns you that a backup taken during the pause might be inconsistent.
+	Ends a pause. If a pause that you began with *haven database pause* has expired or was ended early, the next *resume* fails and says why
+	the pause ended. The failure warns you that a backup taken during the pause might be inconsistent.
 
 *restart* _GROUP_ [_NODE_]
 	Restarts the server on _NODE_, or all servers in turn. The configuration of each server is checked before any server stops. haven
@@ -56,7 +56,8 @@ further step begins. For example, if you interrupt *haven database adopt*, the g
 	node as *haven move* does, and restarts the former primary as a replica.
 
 	PostgreSQL does not allow a replica to have a lower *max_connections*, or a lower value of a similar limit, than its primary. If you
-	have lowered such a limit, the new primary applies the value during the switchover. haven then restarts the replicas a second time.
+	have lowered such a limit, the new primary applies the value during the switchover. Only then can the replicas use the lower value, so
+	haven restarts them a second time.
 
 *rebuild* _GROUP_ _NODE_ [*--accept-loss*]
 	Replaces a replica's data with a new copy of the primary's data, and waits until the replica is back in service. If the disk has room
@@ -78,8 +79,8 @@ further step begins. For example, if you interrupt *haven database adopt*, the g
 	recovery. haven then comments out *restore_command* and the recovery target in _postgresql.auto.conf_. For MariaDB, run
 	*mariadb-backup --prepare* and replay any binary logs yourself, before you move the backup into the data directory.
 
-*restart* and *rebuild* are refused in maintenance mode, and on a paused replica. *restart* is also refused on a replica that haven is copying
-or rewinding. With *synchronous-strict*, commits wait for as long as the only synchronous replica is being restarted or rebuilt.
+*restart* and *rebuild* are refused in maintenance mode, and on a paused replica. *restart* is also refused on a replica that haven is
+copying or rewinding. With *synchronous-strict*, commits wait for as long as the only synchronous replica is being restarted or rebuilt.
 
 # OPTIONS
 

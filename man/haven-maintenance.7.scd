@@ -31,14 +31,15 @@ Even in maintenance mode, haven stops resources in the following three cases, be
   To stop havend and leave them running, use *haven detach*.
 - A node cannot renew its time-limited permission to run groups (its lease), for example because it has no quorum. The node then stops
   every group that must not run on two nodes at once.
-- havend starts, or a reload adds a group. If havend was not managing the group before, it stops any of the group's resources that are
-  already running. The exception is a group with *initial-state = maintenance* (see *haven-groups*(5)).
+- havend starts, or a reload adds a group. If havend was not managing the group before, it stops any of the group's resources that it finds
+  running, such as a service that was started manually or at boot. The exception is a group with *initial-state = maintenance* (see
+  *haven-groups*(5)).
 
 When maintenance ends, every node checks which resources are actually running locally, for all groups that the node is allowed to run.
 If someone has manually started a resource on a node that is not supposed to run its group, haven stops the resource there, or unmounts it
 if it is a file system. haven makes an exception for systemd units, and for resources that may briefly run on two nodes (*warm = yes*).
-It stops these only in a group that protects data (*exclusive = data*). The group's active node first waits for the other online nodes
-to confirm that they are not running the group. It then restarts any stopped resources.
+haven leaves these running, unless the group has *exclusive = data* (its data must never be used on two nodes at once). The group's active
+node first waits for the other online nodes to confirm that they are not running the group. It then restarts any stopped resources.
 
 haven might fail to stop a resource that was started manually on the wrong node. The group's active node then reports the problem and waits
 for the resource to stop. Until the resource has stopped on the wrong node, haven behaves as follows, even if you turn maintenance mode
@@ -55,21 +56,22 @@ When maintenance ends, haven looks for manually started resources only on the no
 
 *haven maintenance group* _GROUP_ *on* [_DURATION_] [_TEXT_] | *off*
 
-haven does not start, stop, move or recover the group, even if its node fails. The rules in *THE WHOLE CLUSTER*, including the three cases
-in which haven still stops resources, apply to this group, and all other groups are managed as usual. While the group is assigned to a node,
-the maintenance includes the groups that must run with it (setting *with*). *haven move* is refused. *haven stop*, *haven start* and
-*haven standby* are recorded, and affect the group when the maintenance ends. Turning the group's maintenance off also ends the maintenance
-of any single resource in the group.
+haven does not start, stop, move or recover the group, even if its node fails. All other groups are managed as usual. The rules in *THE
+WHOLE CLUSTER* apply to the group in maintenance. In particular, haven can still stop its resources when havend stops or starts, when a
+reload adds the group, or when the node loses its permission to run groups. While the group is assigned to a node, the maintenance includes
+the groups that must run with it (setting *with*). *haven move* is refused. *haven stop*, *haven start* and *haven standby* are recorded,
+and affect the group when the maintenance ends. Turning the group's maintenance off also ends the maintenance of any single resource in the
+group.
 
 # ONE NODE
 
 *haven maintenance node* _NODE_ *on* [_DURATION_] [_TEXT_] | *off*
 
-The groups that run on the node stay there, as if each were in maintenance, and do not
-fail over if the node fails. No other group starts on the node. haven does not start or stop the node's database replicas, or its
-instances of groups with *everywhere = yes*. Other nodes keep managing their own groups, so do not start resources of those groups
-manually. The node still votes, and is not fenced automatically unless the cluster needs that for its quorum (*arbiter fence*). To
-reboot a node, use *haven standby* instead, which moves the groups away.
+haven does not start, stop, move or recover the groups that run on the node, even if the node fails. No other group starts on the node.
+haven does not start or stop the node's database replicas, or its instances of groups with *everywhere = yes*. Other nodes keep managing
+their own groups, so do not start resources of those groups manually. The node still counts toward the quorum. It is not fenced
+automatically, except with *arbiter fence*, when the other node must fence it to regain quorum. To reboot a node, use *haven standby*
+instead, which moves the groups away.
 
 # ONE RESOURCE
 
@@ -81,8 +83,9 @@ maintenance at a time.
 
 haven reports failures of the resource and of the group's health checks, but does not react to them. If another resource of the group fails,
 haven recovers it only if it is listed after the resource in maintenance, and the resource in maintenance is running. The group does not
-fail back. Unlike a group that is in maintenance as a whole, the group still fails over and obeys *haven move*, *haven stop* and
-*haven standby*, and haven then stops and starts the resource with the group.
+move back to a preferred node automatically (failback). Unlike a group that is in maintenance as a whole, the group still fails over and
+obeys *haven move*, *haven stop* and *haven standby*. In these cases, haven stops and starts the resource in maintenance together with the
+rest of the group.
 
 # STOPPING HAVEND WHILE RESOURCES KEEP RUNNING
 
@@ -94,19 +97,24 @@ available.
 
 While a node is detached:
 
-- Its groups are not monitored and do not fail over, even if the node fails. Commands treat the node as if it were in maintenance.
+- Its groups are not monitored and do not fail over, even if the node fails. As with a node in maintenance, *haven move*, *haven stop* and
+  *haven standby* do not move or stop these groups.
 - The other nodes show the groups in the state *unknown*, and list the problem *node-detached*.
 - The node does not vote, and its watchdog is disarmed. *haven active* reports no active group there, and the node serves no dashboard.
 - The node's virtual IPs do not expire. Nothing restores an address that is removed, for example by a restart of the network.
 - Do not change the resources of the node's groups in the configuration, and do not rename or remove those groups or the node. The other
-  nodes refuse such a reload, and *haven apply* refuses such a change. If the cluster leader loads a file that lacks one of those groups
-  anyway, for example at a restart, the leader starts no new or stopped group. Such a group might be the missing group under a new name, and
-  use the same resources. *haven status* shows such a group as *blocked*. Restore the missing group and reload. Until then, the node stays
-  detached even if you start havend there.
-- Its groups count as started for the settings *after* and *restart-with* of groups on other nodes, even if the node has failed since.
-  The exception is a group with the setting *instances*: its instance on the detached node does not count as started.
-- A group on this node is not restarted, even afterwards, if a group in its *restart-with* setting restarts or moves in the meantime.
-- A group with the setting *instances* might start another instance in place of the one on this node.
+  nodes refuse such a reload, and *haven apply* refuses such a change. The cluster leader (the node that decides where groups run) might
+  still load a configuration that lacks one of the detached node's groups, for example at a restart. The leader then starts no new or
+  stopped group, and *haven status* shows these groups as *blocked*. The reason is that any of them might be the missing group under a new
+  name, whose resources are still running on the detached node. Add the missing group to the configuration again and reload. Until then, the
+  node stays detached even if you start havend there.
+- Groups on other nodes can depend on the detached node's groups (settings *after* and *restart-with*). For these dependencies, the detached
+  node's groups count as started, even if that node has since failed. The exception is a group with the setting *instances*: its instance on
+  the detached node does not count as started.
+- The *restart-with* setting has no effect on the detached node's groups. If a group that the setting names restarts or moves, the dependent
+  group is not restarted, not even after havend has started again.
+- If a group runs on a fixed number of nodes (setting *instances*), haven might start an instance on another node to replace the one on the
+  detached node.
 
 *haven detach* is refused, and names the cause, unless all of the following are true:
 
@@ -117,9 +125,9 @@ While a node is detached:
 - Every group that is assigned to this node is in the state *started*, and no group is moving to or from this node.
 - No group that lists this node has a resource that depends on havend: *postgresql*, *mariadb*, *drbd*, *mirror*, *gluster*, *director*,
   *realserver*, or a promotable OCF agent.
-- No program on this node holds a lock or runs under *haven run*, and no reload or *haven apply* is waiting for confirmation.
+- No program on this node holds a haven cluster lock or runs under *haven run*, and no reload or *haven apply* is waiting for confirmation.
 - Fencing of this node, if configured, cuts its power. A fence device that only revokes access to storage or disables a switch port would
-  leave the groups running, and therefore needs a power device at the same *level*.
+  leave the groups running. Such a device must be combined with a power fence device at the same *level*.
 - The watchdog, if there is one, can be disarmed. havend has a writable cgroup, and is not process 1 of a container.
 
 After the first use of *haven detach*, the cluster cannot be downgraded to a release without this feature.
@@ -144,8 +152,9 @@ following happens:
 haven does not fence a detached node automatically.
 
 Start havend before you shut a detached node down. Otherwise systemd terminates all resources at once instead of in the order of their
-group, and the groups do not move. If you stop havend before it has rejoined the cluster, it stops the groups and waits up to 5 seconds
-for the cluster leader, which then moves them. If no leader responds, the other nodes still treat the node as detached.
+group, and the groups do not move. If you start havend on a detached node and stop it again before it has rejoined the cluster, havend stops
+the groups. It then waits up to 5 seconds for contact with the cluster leader, so that the leader can move the groups to other nodes. If no
+leader responds, the other nodes still treat the node as detached.
 
 # EXAMPLES
 

@@ -27,8 +27,8 @@ directory copies no content. Permissions, owners, timestamps, links, ACLs and us
 the file. Changes that span several files are not applied atomically, so a mirror cannot replicate a database other than SQLite. To
 replicate other databases, see *haven-databases*(5).
 
-At most 64 extended attributes and ACLs of a file are replicated, with at most 32 KiB in all. A file whose attribute names alone exceed 8 KiB
-is replicated without attributes. haven does not report attributes that exceed these limits.
+At most 64 extended attributes and ACLs of a file are replicated, with at most 32 KiB in all. A file whose attribute names alone exceed 8
+KiB is replicated without attributes. haven does not report attributes that exceed these limits.
 
 On the primary, haven learns of changed files from kernel notifications. The kernel does not report every change. For example, it does not
 report a write through a hard link outside the directory, or a write to a memory-mapped file that stays open. A periodic full scan of the
@@ -37,8 +37,8 @@ half hour. The interval between scans exceeds half an hour only if a single scan
 
 The primary also scans the directory before every switchover. If the primary gets an error while reading the mirrored files, it scans the
 directory again within a second, and then at increasing intervals. Each replica also scans its own copy of the directory periodically, as
-often as the primary does. A replica continues to receive changes from the primary while it scans. The only exception is a very large
-directory: replication pauses while the replica lists the files in it.
+often as the primary does. A replica continues to receive changes from the primary while it scans. Replication pauses only while the scan
+lists the files of a single very large directory.
 
 # SECTIONS
 
@@ -99,12 +99,12 @@ User and group IDs must be the same on all nodes, unless you set *owners = name*
 	the old contents of overwritten files are not kept. Range: 1s to 365d, or *off*. Default: 1d.
 
 *keep-deleted-size* = _NUMBER_
-	The space, in bytes, that deleted files can use on each replica. haven counts the space separately for the files of each user in each
-	top-level directory. Such a set of files is called a share. When the limit is reached, haven first removes the oldest files of the
-	largest share. Shares are assigned to 1024 counters by a hash, so two shares occasionally count as one. A deleted file is not kept if it
-	is larger than the limit, or if making room for it would leave another share with less space than this one file takes. Kept files are
-	also removed while less than 5% of the file system's space (at most 8 GiB) or inodes is free, and when replication needs the space.
-	Default: 1G.
+	The space, in bytes, that deleted files can use on each replica. To decide which files to remove at this limit, haven divides the
+	deleted files into shares. A share consists of one user's files in one top-level directory. haven first removes the oldest files of the
+	largest share, so that one user's deletions do not displace the files of other users. haven tracks the sizes of the shares in a hash
+	table with 1024 entries, so two shares are occasionally counted as one. A deleted file is not kept if it is larger than the limit. Nor
+	is it kept if haven could make room only by shrinking another share to less than the size of that file. Kept files are also removed
+	while less than 5% of the file system's space (at most 8 GiB) or inodes is free, and when replication needs the space. Default: 1G.
 
 *on-change* = _COMMAND_
 	A command that runs as root on each replica and receiver after that server has applied changes. The environment variable *HAVEN_MIRROR*
@@ -118,14 +118,15 @@ User and group IDs must be the same on all nodes, unless you set *owners = name*
 	this delay. Range: 0s to 1h. Default: 2s.
 
 *owners* = _KEYWORD_
-	Whether the owner and group of a file are replicated by *number* or by *name*. With *number*, files have the same IDs on all nodes,
-	and *haven health* reports a user or group that owns files and has a different ID on a replica, or is missing there. With *name*, each
-	replica uses its own ID for the name, also in ACLs. An ID that has no name on the primary is replicated unchanged. The ID also stays
-	unchanged if its name does not exist on the replica, and *haven health* reports that name. After you create or renumber a user, the
-	replica updates the IDs of the affected files. With *name*, replication pauses if haven has to look up a user or group for the first
-	time and the name service (such as LDAP) does not answer. With *number*, haven compares at most 65536 IDs between the nodes. With
-	*name*, if the files use more than 65536 IDs and you later create a user or group for an ID beyond that limit, a replica might apply the
-	new name only when it reconnects. Default: number.
+	Whether the owner and group of a file are replicated by *number* or by *name*. With *number*, files have the same numeric IDs on all
+	nodes. *haven health* then reports a problem if a user or group that owns files has a different ID on a replica, or does not exist
+	there. With *name*, each replica looks up the user or group name and gives the file its local ID for that name. The IDs in ACLs are
+	translated in the same way. An ID that has no name on the primary is replicated unchanged. The ID also stays unchanged if its name does
+	not exist on the replica, and *haven health* reports that name. After you create or renumber a user, the replica updates the IDs of the
+	affected files. With *name*, replication pauses if haven has to look up a user or group for the first time and the name service (such as
+	LDAP) does not answer. With *number*, haven checks at most 65536 user and group IDs for differences between the nodes. With *name*, once
+	haven has seen 65536 IDs, it does not track further IDs that have no name. If you later create a user or group for such an ID, a replica
+	might update the ownership of those files only when it reconnects to the primary. Default: number.
 
 *security-attributes* = _KEYWORD_
 	Whether to *report* or to *replicate* extended attributes in the _security_ namespace, such as SELinux labels and Samba's
@@ -153,7 +154,8 @@ clients away from a server whose files are out of date. The primary always passe
 The check queries the haven-mirror process on the server without encryption. The reply describes the replication lag, but contains no file
 names. Anyone who can reach the port can therefore find out whether a directory is mirrored on that server and how far the server lags. If
 that is a concern, restrict access to the port. *haven firewall* (see *haven*(8)) generates firewall rules that restrict access to the
-mirror's port. It does so only if the mirror does not replicate to servers outside the cluster (the *receivers* setting).
+mirror's port. However, these rules do not restrict the port if the mirror replicates to servers outside the cluster (the *receivers*
+setting).
 
 *address* = _HOST_
 	The address of the server. If the server is a cluster node, use the first address that is listed in its *node* section. Required.
@@ -191,11 +193,11 @@ the GlusterFS trusted storage pool and the volume. haven starts glusterd if it i
 unit enabled, or disable it with *systemctl disable --now glusterd*. *haven status* reports replicas that are offline, files that are being
 healed, and files in split brain (the replicas differ, and GlusterFS cannot tell which is correct).
 
-Before a node stops using the volume, it waits until the GlusterFS replicas on all other nodes are online and healed (up to date). A node
-waits for the other replicas when you put the node in standby, stop havend on it, or shut it down. A rolling upgrade therefore neither loses
-files nor makes the volume unavailable. The stopping node waits for the other GlusterFS replicas for at most two thirds of *stop-timeout*
-(40 seconds by default). After that time, the node stops using the volume even if another replica is still offline or out of date. *haven
-events* then reports which replicas were not online or not healed.
+Before a node stops using the volume, it waits until the GlusterFS replicas on all other nodes are online and healed (up to date). This wait
+applies when you put the node in standby, stop havend on it, or shut it down. A rolling upgrade therefore neither loses files nor makes the
+volume unavailable. The stopping node waits for the other GlusterFS replicas for at most two thirds of *stop-timeout* (40 seconds by
+default). After that time, the node stops using the volume even if another replica is still offline or out of date. *haven events* then
+reports which replicas were not online or not healed.
 
 To replace a node, reinstall it with the same name, address, packages, configuration and key. Then run *haven init* and
 *systemctl enable --now havend*. The other nodes then accept the reinstalled node and copy the volume's files to it. The reinstalled node is
@@ -284,10 +286,10 @@ directory of havend's control socket, so specify *-s* if havend runs with *--run
 
 	With *owners = name*, haven records the names of a file's users and groups when the file is deleted, and restores the file with the IDs
 	that these names have now. The file is not restored if a recorded name does not exist on the primary, or if an ID that had no name at
-	the deletion has one now. Nor is it restored if the replica used the file's ID for two different owners on the primary, because the
-	owner is then ambiguous. In these cases, create the user or group, or copy the file manually from the node that *haven mirror deleted*
-	shows. That node keeps the files of _/srv/www_ in _/srv/.haven/www/deleted_, or in _/srv/www/.haven/deleted_ if the directory is a mount
-	point or a subvolume.
+	the deletion has one now. Nor is it restored if two different owners on the primary were mapped to the file's ID on the replica, because
+	haven cannot tell which of them owned the file. In these cases, create the user or group, or copy the file manually from the node that
+	*haven mirror deleted* shows. That node keeps the files of _/srv/www_ in _/srv/.haven/www/deleted_, or in _/srv/www/.haven/deleted_ if
+	the directory is a mount point or a subvolume.
 
 *haven mirror verify* [_PATH_...] [*--repair*] [*--json*]
 	Compares the files of all nodes by checksum. *--repair* replaces damaged files. See *VERIFICATION*.
@@ -337,14 +339,15 @@ FILES*).
 
 A program that was started while the node was a replica might still see the read-only mount after the node has become the primary. If the
 program is a systemd service that lists the directory, or a path in it, in *ReadWritePaths=* or *BindPaths=*, haven restores the service's
-write access with *systemctl bind* just after the promotion. This requires systemd 248. haven does not do so if the new mount would hide
-another mount or override a *NoExecPaths=* restriction.
+write access with *systemctl bind* just after the promotion. This requires systemd 248. haven does not restore write access if the mount
+that *systemctl bind* creates would hide another mount or override a *NoExecPaths=* restriction.
 
 haven does not change the bind mounts of containers and other programs, because it cannot tell which of them are meant to be read-only. If a
 program's working directory was in the mirrored directory before the promotion, the program can write afterwards, but its calls to
-_getcwd_(3) fail. On the primary, *haven health* reports each program that has either problem, even if the program's mount is meant to be
-read-only. Restart the program. To avoid the problem, make the program a resource of the group. If the program must run on all nodes, list
-the parent directory in *ReadWritePaths=*, or bind-mount the parent directory with the mount propagation _rslave_.
+_getcwd_(3) fail. On the primary, *haven health* reports each program that has lost its working directory in this way. It also reports each
+program that still sees the directory as read-only, even if the program's mount is meant to be read-only. Restart the program. To avoid the
+problem, make the program a resource of the group. If the program must run on all nodes, list the parent directory in *ReadWritePaths=*, or
+bind-mount the parent directory with the mount propagation _rslave_.
 
 # EXCLUDED PATHS
 
@@ -371,10 +374,12 @@ the replicas quarantine their own files where these differ. A replica cannot tak
 excluded. While the patterns of two nodes differ, a replica neither updates nor deletes a path if either its own patterns or the primary's
 patterns exclude the path.
 
-If a directory is deleted or renamed on the primary, a replica keeps the directory as long as it contains excluded files. If the directory
-or the excluded path is replaced by a file that is not excluded, the replica quarantines the excluded files.
+If a directory is deleted or renamed on the primary, a replica keeps the directory as long as it contains excluded files. The primary might
+later create a file that is not excluded at the path of that directory, or at an excluded path. The replica then quarantines the excluded
+files that are in the way.
 
-Upgrade all nodes and receivers before you add the first pattern. An earlier release treats the excluded files as deleted.
+Upgrade all nodes and receivers before you add the first pattern. A release without the *exclude* setting treats the excluded files as
+deleted.
 
 # INITIAL SYNCHRONIZATION
 
@@ -400,11 +405,11 @@ Every node and receiver records the checksum of each file in its manifest (file 
 compares them with these checksums, and repairs the mismatches. After a restart, the scrub resumes where it stopped. *haven mirror verify*
 runs the same check immediately, but repairs files only with *--repair*. Files that are being written are skipped.
 
-The command verifies the nodes one after another at full speed, the primary first. Receivers are verified only by their scrub. The exit
-status is 0 only if every node was verified and no difference remains. With *--json*, each object has the members *node* and *type*. An
-object of type *file* also has *path*, *state*, *reason* and *repaired*. An object of type *summary* also has *primary*, *files*, *bytes*,
-*skipped*, *mismatches*, *repaired*, *compared* (false if a replica was not connected), *missing* (files that a replica has not received)
-and *last_scrub* (seconds since 1970, or 0).
+*haven mirror verify* checks the nodes one after another at full speed, the primary first. The command does not check servers outside the
+cluster (*receivers*); only their own background scrub verifies their files. The exit status is 0 only if every node was verified and no
+difference remains. With *--json*, each object has the members *node* and *type*. An object of type *file* also has *path*, *state*,
+*reason* and *repaired*. An object of type *summary* also has *primary*, *files*, *bytes*, *skipped*, *mismatches*, *repaired*, *compared*
+(false if a replica was not connected), *missing* (files that a replica has not received) and *last_scrub* (seconds since 1970, or 0).
 
 A repair always quarantines the version that it replaces. Until a file is repaired, *haven health* and *haven mirror list* report it, and
 its content is not replicated. A mismatch has one of these states:
@@ -416,9 +421,9 @@ its content is not replicated. A mismatch has one of these states:
 
 *unrecorded*
 	The checksums of btrfs prove that the file is intact, so the manifest is wrong. Earlier releases could confuse two files in different
-	subvolumes, and then replicated the content of the wrong one. The primary replicates such a file again. If a replica has a file in this
-	state, that node was the primary earlier and probably has the correct version. The scrub therefore does not replace the file. To keep
-	that version, copy it to the primary. To keep the primary's version, run *haven mirror verify --repair*.
+	subvolumes, and then replicated the content of the wrong one. If the primary has a file in this state, it replicates the file again. If
+	a replica has a file in this state, that node was the primary earlier and probably has the correct version. The scrub therefore does not
+	replace the file. To keep that version, copy it to the primary. To keep the primary's version, run *haven mirror verify --repair*.
 
 *ambiguous*
 	The file is either damaged or was written without a new timestamp. haven cannot distinguish the two causes if a process has the file
@@ -426,20 +431,23 @@ its content is not replicated. A mismatch has one of these states:
 	XFS and btrfs. A replica is repaired from the primary. On the primary, you must decide: *touch* the file to replicate its content, or
 	overwrite it with the copy from a replica.
 
-A change of permissions, owner or name makes the primary read a file again. On Linux 5.17 and later, the primary can tell from kernel
-notifications that no program wrote to the file, and therefore recognizes changed content as damage. If the primary cannot rule out a write,
-it replicates the changed content. The replicas then quarantine their versions if the permissions or the owner have changed too. If a
+When a file's permissions, owner or name change, the primary reads the file again, and might find that the content no longer matches the
+recorded checksum. On Linux 5.17 and later, the primary can tell from kernel notifications that no program wrote to the file, and therefore
+recognizes changed content as damage. If the primary cannot rule out a write, it replicates the changed content. Because that content might
+be damaged, the replicas keep their previous versions in quarantine if the permissions or the owner changed together with the content. If a
 program writes to or touches a file whose damage has not been found yet, haven cannot tell the damage from the change, and replicates both.
 
 If a program changes a file that is known to be damaged, the new content is replicated, and the replicas quarantine their versions. The
-replicas also quarantine their versions if such a file is deleted, or if the old part of a large log changes while programs only append to
-it. Replication pauses for one full scan in these cases.
+replicas also quarantine their versions if a damaged file is deleted, or if the existing content of a large log changes although programs
+only append to the log. Each of these events pauses replication for one full scan of the directory.
 
-A repair on the primary is undone if a program changes the file or opens it for writing at the same moment. In the rare case that a program
-writes to the version that haven is just removing from the directory, that version is quarantined, including the newly written data.
+If a program changes a file on the primary or opens it for writing just as haven repairs the file, haven undoes the repair. In rare cases, a
+program writes to the version of the file that haven is replacing at that moment. That version is quarantined, so the newly written data is
+in the quarantine directory and not in the mirrored directory.
 
-A damaged manifest is rebuilt from the files, without a failover and without copying the files again. If the manifest was the primary's, the
-replicas quarantine every file that differs from the primary's. Files that were found damaged remain marked as damaged.
+A damaged manifest (file index) is rebuilt from the files, without a failover and without copying the files again. After the primary has
+rebuilt its manifest, each replica quarantines those of its files that differ from the primary's files. Files that were found damaged remain
+marked as damaged.
 
 # MANUAL RECOVERY
 
@@ -521,10 +529,10 @@ Subvolumes and project IDs that exist on a replica are kept. Updating a file in 
 temporary name that begins with _.haven-_.
 
 An SQLite database is replicated as one file that contains only committed transactions, without its _-wal_, _-shm_ and _-journal_ files.
-Other files with these names are replicated unless they are empty. A transaction over several attached databases is not replicated
-atomically. To send a database or another file that changes continuously, the primary makes a temporary snapshot. On a file system without
-reflinks, such as ext4, the snapshot needs free space of up to twice the file's size. If a file changes too often for a consistent snapshot,
-the replication lag grows (see the *loss* setting), and *haven health* reports the file.
+Files that have these suffixes but do not belong to an SQLite database are replicated unless they are empty. A transaction over several
+attached databases is not replicated atomically. To send a database or another file that changes continuously, the primary makes a temporary
+snapshot. On a file system without reflinks, such as ext4, the snapshot needs free space of up to twice the file's size. If a file changes
+too often for a consistent snapshot, the replication lag grows (see the *loss* setting), and *haven health* reports the file.
 
 # EXAMPLES
 

@@ -43,8 +43,8 @@ has taken control of the server. See also *Incompatible settings* below.
 
 *port*
 	haven overrides PostgreSQL's port only if you set *port* in the *postgresql* section of _haven.conf_. You must set it there if the port
-	is not 5432 and _postgresql.conf_ is in the data directory. A node that has no data yet cannot read the port from _postgresql.conf_ in
-	that case.
+	is not 5432 and _postgresql.conf_ is in the data directory. The reason is that a node with an empty data directory then has no
+	_postgresql.conf_ from which to read the port.
 
 *unix_socket_directories*
 	If the list is empty, haven uses the data directory.
@@ -67,8 +67,9 @@ has taken control of the server. See also *Incompatible settings* below.
 	Set to 5s, 1s and 1s. haven's replication connections use a *wal_sender_timeout* of 5s; other connections keep your value.
 
 *restore_command*
-	Cleared when a former primary starts, because haven must compare that server's own WAL with the primary's. Your command is in effect
-	again after the following restart as a replica.
+	Cleared when a former primary starts. haven can compare that server's WAL with the current primary's only after the server has reached
+	the end of its local WAL, and a slow *restore_command* would keep haven from detecting that point. Your command takes effect again the
+	next time the server restarts as a replica.
 
 *wal_init_zero*
 	haven turns this parameter off for the first seconds after the server starts, which makes a promotion faster.
@@ -82,11 +83,12 @@ has taken control of the server. See also *Incompatible settings* below.
 
 *haven check* prints a line that contains *incompatible:* for each of the following conditions. Correct them before haven takes control of
 the server. An *incompatible:* line does not change the exit status of *haven check*. Run *haven check* while PostgreSQL is running, because
-it must connect to the server to test the last condition in the list.
+it must connect to the server to check for the superuser and the *postgres* database.
 
 - PostgreSQL rejects a configuration file, or a preloaded library or TLS file is missing on this node.
-- The server gets its port or another parameter from its command line. haven does not use the server's systemd unit or init script.
-- *data_directory* is not the directory in the setting *data*, or a point-in-time recovery is unfinished.
+- The server gets its port or another parameter from its command line. Such a parameter would be lost, because haven does not use the
+  server's systemd unit or init script.
+- *data_directory* differs from haven's *data* setting, or a point-in-time recovery is unfinished.
 - *replication-tls* requires TLS, but *ssl* is off.
 - *recovery_min_apply_delay* is set. This parameter would keep the replica from catching up for a switchover. To get a delayed replica, use
   haven's *delay* setting instead.
@@ -100,8 +102,8 @@ PostgreSQL requires *max_connections*, *max_worker_processes*, *max_wal_senders*
 values, and restarts the replica when the primary's values change. To lower one of the limits, change it on all nodes and run *haven
 database restart*. Alternatively, restart a replica and then switch over to it. During that switchover, haven restarts the new primary once
 with the lower value, before clients can connect to the virtual IP. A failover does not apply the lower value. Neither does a switchover to
-a node for which *haven health* reports *data-config-invalid*. Until the lower value is in effect, *haven health* reports
-*data-restart-pending*.
+a node whose PostgreSQL configuration has an error (*data-config-invalid* in *haven health*). Until the lower value is in effect,
+*haven health* reports *data-restart-pending*.
 
 ## Client authentication
 
@@ -160,13 +162,15 @@ status* on the new primary warns about this gap. If the former primary does not 
 ## Comparison with the primary
 
 A primary that was restored from a backup can reuse a timeline number for different WAL, and PostgreSQL does not detect that. haven
-therefore compares a replica's timeline history, its position and its last WAL page with the primary's before the replica connects. haven
-does so after each start of the replica, and after each promotion if the replica is not synchronous. The comparison is complete when the
-replica has replayed all of its local WAL, so a delayed replica keeps its data for the length of its delay. A replica that has diverged is
-rewound, or replaced by a new copy (see *Data that haven keeps*).
+therefore compares a replica's timeline history, its WAL position (LSN) and its last WAL page with the primary's before the replica
+connects. haven makes this comparison each time the replica starts. For a replica that is not synchronous, haven also makes it each time
+another node is promoted. The comparison is complete only when the replica has replayed all of its local WAL. A delayed replica replays that
+WAL with its configured delay, and keeps its existing data in the meantime. A replica that has diverged is rewound, or replaced by a new
+copy (see *Data that haven keeps*).
 
-A replica that has not accepted connections 20 seconds after its start may connect before the comparison, because it might need WAL from
-the primary to become consistent. A server that keeps running while havend is down on its node also reconnects before the comparison.
+If a replica still does not accept client connections 20 seconds after its start, it might need WAL from the primary to become consistent.
+haven then lets it connect to the primary before the WAL has been compared. A server that keeps running while havend is down on its node
+also reconnects before the comparison.
 
 ## Data that haven keeps
 
@@ -207,7 +211,7 @@ _DIR.haven-old_, _DIR.haven-old.N_
 
 _DIR.haven-N_
 	The server's current WAL or tablespace files. haven puts them here if _DIR_ is still occupied by the files of an earlier data directory.
-	Do not remove this directory. If you remove the old files from _DIR_, haven moves the current files there at the next start of the
+	Do not remove this directory. If you remove the old files from _DIR_, haven moves the current files to _DIR_ at the next start of the
 	server.
 
 ## Replication slots
