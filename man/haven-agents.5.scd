@@ -41,11 +41,13 @@ the parameters against the agent's metadata.
 	Declares that this resource can run only while the resource _NAME_ is running. For example, a container needs the Docker daemon. _NAME_
 	is a *service*, *process*, *script* or *ocf* resource that is listed earlier in the group. Use this setting for an agent that returns an
 	error while _NAME_ is stopped, such as heartbeat:docker. Without the setting, haven cannot confirm that the resource is stopped on a
-	standby node, and the group is blocked. With the setting, the resource counts as stopped when _NAME_ is confirmed to be stopped, unless
-	the agent reports that the resource is running. If _NAME_ has failed and the agent cannot stop the resource, haven stops _NAME_ first.
+	standby node, and therefore does not start the group (its state is *blocked*). With the setting, the resource counts as stopped when
+	_NAME_ is confirmed to be stopped, unless the agent reports that the resource is running. If _NAME_ has failed and the agent cannot stop
+	the resource, haven stops _NAME_, which also ends the resource.
 
-	Do not use this setting if the resource can keep running after _NAME_ has stopped. This is the case with Docker's _live-restore_ option
-	and with virtual machines of libvirt. With Docker, also disable docker.socket, which would start the daemon whenever the agent runs.
+	Do not use *runs-in* if the resource can keep running after _NAME_ has stopped, because haven could then mistake a running resource for
+	a stopped one. Containers keep running with Docker's _live-restore_ option, and so do the virtual machines of libvirt. With Docker, also
+	disable docker.socket, which would start the daemon whenever the agent runs.
 	Default: none.
 
 *live-migration* = *yes*|*no*
@@ -77,12 +79,13 @@ the parameters against the agent's metadata.
 	agent recommends, or 60s if the agent recommends none. Range: 0s to 1h. Default: 0s.
 
 *stop-timeout* = _TIME_
-	Time allowed for the agent's stop action. If the stop action takes longer, haven kills the processes that the agent started, and then asks
-	the agent whether the resource has stopped. With 0s, haven uses the timeout that the agent recommends, or 60s if the agent recommends none.
+	Time allowed for the agent's stop action. If the action takes longer, haven kills the processes that the agent started, and then asks
+	the agent whether the resource has stopped. With 0s, haven uses the timeout that the agent recommends, or 60s if the agent recommends
+	none.
 	Range: 0s to 1h. Default: 0s.
 
-havend reads the recommended timeouts from the agent's metadata. If havend has not read the metadata yet, it delays an action that uses a
-recommended timeout by up to 5s, until the metadata is available.
+havend reads the recommended timeouts from the agent's metadata. If an action needs a recommended timeout before havend has read the
+metadata, the action waits up to 5s for the metadata.
 
 # CHANGING PARAMETERS
 
@@ -129,9 +132,9 @@ data, set *exclusive = data* explicitly.
 With *live-migration* = yes, a switchover moves the running resource to the other node. This applies to *haven move*, *haven standby*,
 failback and the shutdown of havend. A failover always restarts the resource.
 
-The resource must be the only one in its group, and the group gets *exclusive = data*. The resource cannot be *promotable* or *warm*.
-Anything that the resource needs, such as shared storage, must be available on both nodes at once. Put such resources in a group with
-*everywhere = yes*, and name that group in the *after* setting of the migrating group.
+The resource must be the only one in its group, and the group gets the setting *exclusive = data* (see *SPLIT BRAIN PROTECTION*). The
+resource cannot be *promotable* or *warm*. Anything that the resource needs, such as shared storage, must be available on both nodes at
+once. Put such resources in a group with *everywhere = yes*, and name that group in the *after* setting of the migrating group.
 
 ```
 group vm {
@@ -148,7 +151,7 @@ group vm {
 The source of a migration is the node that the resource leaves, and the target is the node to which it moves. haven calls four actions of
 the agent, in this order: *validate-all* on the target, *migrate_to* on the source, *migrate_from* on the target, and *stop* on the source.
 The first three actions receive the names of the nodes in OCF_RESKEY_CRM_meta_migrate_source and OCF_RESKEY_CRM_meta_migrate_target.
-*start-timeout* applies to the two actions on the target. Health checks are suspended during the migration. Groups that leave a node
+*start-timeout* applies to *validate-all* and *migrate_from*. Health checks are suspended during the migration. Groups that leave a node
 together are migrated in parallel. A shutdown of havend waits for the migration.
 
 Live migration requires version 5 of the cluster protocol (feature level 5). The cluster enables that level as soon as a group uses
@@ -158,13 +161,14 @@ level is enabled, a node cannot be downgraded to a release without live migratio
 ## Failed migrations
 
 If *validate-all* or *migrate_to* fails, and the agent's monitor action finds the resource running on the source, the resource stays there.
-The same applies if the target fails, or if haven-core restarts on the source. The group then prefers the source as after *haven move*,
-until you run *haven clear*. A source that is in standby, shutting down or otherwise not eligible stops the resource instead, and another
-node starts it.
+If the target fails, or if haven's main process (haven-core) restarts on the source, haven aborts the migration. Here too, the resource
+stays on the source if it is still running there. The source then becomes the group's preferred node until you run *haven clear*, so that
+failback does not attempt the migration again. However, the source cannot keep the resource if that node is in standby, is shutting down or
+is otherwise not allowed to run the group. In that case, the source stops the resource, and another node starts it.
 
-After any other failure, haven stops the resource on both nodes, and then starts it again. A node that becomes unreachable during a
-migration might be running the resource. haven therefore does not start the resource before that node has returned, has been fenced, or is
-otherwise known to be off (see *haven-fencing*(5)).
+If a migration fails in any other way, haven stops the resource on both nodes, and then starts it again. A node that becomes unreachable
+during a migration might be running the resource. haven therefore does not start the resource before that node has returned, has been
+fenced, or is otherwise known to be off (see *haven-fencing*(5)).
 
 ## Requirements for the agent
 
@@ -173,8 +177,8 @@ action on the target must end a transfer that is still in progress.
 
 haven relies on the agent's monitor action to find out whether the resource still runs on the source. If *migrate_to* is interrupted just
 before it completes, libvirt can leave a paused guest on the source, which VirtualDomain reports as running. Add a *check* that connects to
-the guest, so that haven restarts such a guest. Do not resume the guest manually, because the instance on the target might have written to
-its disks.
+the guest, so that haven detects a paused guest and restarts it. Do not resume the guest manually, because the instance on the target might
+have written to its disks.
 
 # PROMOTABLE RESOURCES
 
@@ -190,10 +194,10 @@ calls the agent's *notify* action on all nodes before and after it starts, promo
 
 Pacemaker need not be installed. haven provides its own versions of the commands crm_master, crm_attribute, attrd_updater, crm_node, crm_mon
 and crm_resource in a private directory that only the agents use. Agents use these commands to set node attributes and promotion scores. A
-command that sets a value returns only after all reachable nodes have received the value. If one of these replacements for Pacemaker's
-commands cannot determine the value of an attribute, the command exits with status 124 (Pacemaker's status for a timeout). Status 124 lets
-an agent distinguish "the value is currently unknown" from "the attribute is not set". As in Pacemaker, the other nodes discard a node's
-transient attributes (*-l reboot*) when they lose contact with that node.
+command that sets a value returns only after all reachable nodes have received the value. If one of these commands cannot determine the
+value of an attribute, the command exits with status 124 (Pacemaker's status for a timeout). Status 124 lets an agent distinguish "the value
+is currently unknown" from "the attribute is not set". As in Pacemaker, the other nodes discard a node's transient attributes (*-l reboot*)
+when they lose contact with that node.
 
 In *haven.conf*, give each node the same name as its host name, because some agents connect to the nodes by name.
 
@@ -230,14 +234,14 @@ interval 0 and check level 0). If the agent exits with status 5 (not installed) 
 *agent-cannot-run*. haven then repeats the probe every 20s.
 
 If a probe has not finished after 20s, *haven health* lists the problem *agent-probe-failed*. For a slow agent, haven extends this limit to
-twice the duration of the agent's slowest earlier probe on that node. The probe is terminated after *monitor-timeout*, or after 20s if that
-is longer.
+twice the duration of the agent's slowest earlier probe on that node. haven terminates a probe after *monitor-timeout* or 20s, whichever is
+longer.
 
 A probe can also fail on a healthy standby node. For example, the agent's configuration file might be on a shared disk that is mounted only
-on the active node. haven therefore tolerates a failed probe of a resource that might need another resource. Such a resource is either not
-the first in its group, or belongs to a group that depends on another group (setting *after* or *with*). For such a resource, *haven health*
-reports a failed probe (as *agent-cannot-run*) only if the agent cannot find a system command. haven does not test standby nodes with the
-agent's *validate-all* action, because some agents modify files in that action.
+on the active node. haven therefore tolerates a failed probe of a resource that might need another resource. haven assumes such a dependency
+if the resource is not the first in its group, or if its group depends on another group (setting *after* or *with*). For such a resource,
+*haven health* reports a failed probe (as *agent-cannot-run*) only if the agent cannot find a system command. haven does not test standby
+nodes with the agent's *validate-all* action, because some agents modify files in that action.
 
 # ENVIRONMENT
 

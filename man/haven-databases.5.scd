@@ -48,8 +48,8 @@ they are listed. Because haven starts the server, disable its *systemd*(1) unit 
 
 A cluster with an even number of nodes requires a quorum tiebreaker that prevents split brain. Configure the tiebreaker in an *arbiter*
 section of the type witness, disk, etcd or fence; haven calls these types "strong arbiters". If the group has the setting *accept-split*,
-haven allows the database to run without a tiebreaker of these types. With *accept-split*, a network partition causes split brain: both
-sides accept writes, and the writes of one side are lost. See also *REPLICATION AND FAILOVER*. *haven-postgresql*(5) describes the
+haven allows the database to run without a tiebreaker of these types. Without such a tiebreaker, a network partition causes split brain:
+both sides accept writes, and the writes of one side are lost. See also *REPLICATION AND FAILOVER*. *haven-postgresql*(5) describes the
 parameters that haven overrides, and how haven treats the server's data.
 
 *data* = _PATH_
@@ -193,8 +193,8 @@ of the node that runs the group, and overwrites the other node's disk with that 
 cluster with an even number of nodes needs a tiebreaker that prevents split brain.
 
 If the backing disk (setting *disk*) is a logical volume, haven preserves the data on the disk that is overwritten after a split brain.
-Before anything is overwritten, haven creates an LVM snapshot of the volume. The name of the snapshot contains the date and a number, called
-the epoch. That number changes each time the cluster assigns the group to a node. haven also creates a snapshot after an operator has used
+Before anything is overwritten, haven creates an LVM snapshot of the volume. The name of the snapshot contains the date and the group's
+epoch, a number that changes each time the cluster assigns the group to a node. haven also creates a snapshot after an operator has used
 *--accept-loss* to start the group on a node that lacks the newest writes. That snapshot is made on the node that has the newest writes,
 before resynchronization overwrites them. *haven files* lists the snapshots, with the commands to inspect and to remove each one. A snapshot
 takes up space and slows down writes until you remove it.
@@ -212,8 +212,8 @@ run *drbdadm invalidate NAME* on that node to force a full resynchronization.
 haven does not initialize a disk that contains data. haven considers a disk empty if its first and last megabyte contain only zeros. haven
 initializes an empty disk for DRBD and, on first use, creates an empty file system on it. The type of that file system is taken from the
 *type* setting of the *filesystem* section, and is ext4 if no type is set. If the disk is not empty, *haven status* shows the command that
-initializes it, *drbdadm create-md NAME*. Before it writes to the disk, *drbdadm create-md* explains what will happen to the existing data
-on the disk. DRBD needs a few megabytes at the end of the disk for its metadata.
+initializes it, *drbdadm create-md NAME*. That command explains what will happen to the existing data before it writes anything. DRBD needs
+a few megabytes at the end of the disk for its metadata.
 
 *disk* = _PATH_
 	The backing partition or logical volume on both nodes. If the disks of the two nodes differ in size, the smaller disk determines the
@@ -260,67 +260,70 @@ A replica is synchronous if the primary waits for that replica to confirm each w
 primary fails, a synchronous replica takes over. If no synchronous replica is reachable, the group does not start (its state is *blocked*)
 until a synchronous replica returns or an operator accepts the data loss. *haven status* shows how much data would be lost.
 
-A further restriction applies to a two-node cluster that uses fencing as its quorum tiebreaker (*arbiter fence*). If one node boots after an
-outage while the other node is powered off, the database does not start (its state is *blocked*). The booted node cannot know whether the
-other node accepted writes in the meantime.
+In a two-node cluster that uses fencing as its quorum tiebreaker (*arbiter fence*), one node alone cannot restart the database after both
+nodes were down. If one node boots while the other node is powered off, the database does not start (its state is *blocked*). The booted
+node cannot know whether the other node accepted writes in the meantime.
 
 When a failed node returns, it catches up with the primary and then becomes a synchronous replica again. Writes that exist only on the
 returning node are rolled back. The rolled-back writes were never acknowledged to a client.
 
 ## Asynchronous, delayed and never-promoted replicas
 
-haven never automatically promotes a node that is named in *asynchronous*, *delay* or *never-promote*. A plain *haven move* to such a node
-is refused. *haven status*, *haven health* and *haven prove* do not count such a node when they predict whether the database would survive a
-failure. After a failover or switchover, the node replicates from the new primary. The settings *asynchronous*, *delay* and *never-promote*
-must leave at least one node of the group that can become the primary. *haven reload* applies changes to these three settings. If you add
-the current primary to one of them, that node remains the primary until the next failover or switchover.
+haven never automatically promotes a node that is named in *asynchronous*, *delay* or *never-promote*. *haven move* to such a node is
+refused unless you add *--accept-loss*. *haven status*, *haven health* and *haven prove* do not count such a node as a failover target when
+they predict whether the database would survive a failure. After a failover or switchover, such a node replicates from the new primary. The
+settings *asynchronous*, *delay* and *never-promote* must leave at least one node of the group that can become the primary. *haven reload*
+applies changes to these three settings. If you add the current primary to one of them, that node remains the primary until the next
+failover or switchover.
 
 If all nodes that could take over are lost, you can promote an asynchronous, delayed or never-promoted replica with *haven move* _GROUP_
 _NODE_ *--accept-loss*. Writes that the replica has not received are lost. Before it is promoted, a delayed replica applies everything that
-it has received. *haven move* requires a quorum. If too few nodes remain for a quorum, you must set them up as a new cluster. On each
-remaining node, stop havend, and remove the lost nodes and the settings *asynchronous*, *delay* and *never-promote* from the configuration.
-Then run *haven init --force*, and start havend (see *First start*). Never start havend on a lost node again while that node still has its
-state from the old cluster.
+it has received. *haven move* requires a quorum. If too few nodes remain for a quorum, you must set up the remaining nodes as a new cluster.
+On each remaining node, stop havend, and remove the lost nodes and the settings *asynchronous*, *delay* and *never-promote* from the
+configuration. Then run *haven init --force*, and start havend (see *First start*). Never start havend on a lost node again while that node
+still has its state from the old cluster.
 
 haven always reports the lag of a delayed replica as at least the configured delay. The delay is accurate only if the clocks of the nodes
-are synchronized. A new delayed replica starts with the primary's current data, so its data is not yet as old as the delay. The same is true
-after haven has had to rewind the replica, or to copy its data again, after a failover.
+are synchronized. A new delayed replica starts with the primary's current data, so its data is not yet as old as the delay. A delayed
+replica's data is also newer than the delay suggests if haven has had to rewind the replica, or to copy its data again, after a failover.
 
 After a failover or a restart, a delayed PostgreSQL replica replays the WAL that it already has before it connects to the primary. This
-replay can take as long as the configured delay, and the replica receives no new WAL meanwhile. A delayed MariaDB replica instead downloads
-all transactions that it has not yet applied from the primary a second time. With either database, the primary must keep its WAL or binary
+replay can take as long as the configured delay, and the replica receives no new WAL meanwhile. After a failover or a restart, a delayed
+MariaDB replica downloads its unapplied transactions from the primary again. With either database, the primary must keep its WAL or binary
 log for longer than the delay. Check *max_slot_wal_keep_size* for PostgreSQL, and *binlog_expire_logs_seconds* for MariaDB.
 
 ## Strict mode
 
 By default, the primary continues to commit writes without a replica when its last synchronous replica fails. With *synchronous-strict =
-yes*, commits wait until a replica has become synchronous and has confirmed them. A replica that is configured as asynchronous cannot end
-this wait. Queries that only read continue. *haven health* reports the problem *writes-suspended*. To continue without a replica, set
-*synchronous-strict = no* and reload.
+yes*, commits wait until a replica has become synchronous and has confirmed them. Commits wait even if a replica that is configured as
+asynchronous has received them. Queries that only read continue. *haven health* reports the problem *writes-suspended*. To continue without
+a replica, set *synchronous-strict = no* and reload.
 
 In strict mode, commits also wait at the first start and after a failover or switchover, until the new primary has a synchronous replica. To
 keep accepting writes while one node is down, a group in strict mode needs three nodes, not counting asynchronous replicas.
 
 A transaction that is waiting for a replica's confirmation is already stored on the primary. If its client cancels the wait or loses the
-connection, the transaction can take effect although it was never acknowledged. With MariaDB, a waiting commit can cause two deadlocks.
-First, the commit prevents a new replica from copying the primary's data. Second, a replica cannot acknowledge a commit that it received
-before it became synchronous. To resolve either deadlock, haven disconnects the clients of the primary, and logs an event.
+connection, the transaction can take effect although it was never acknowledged. With MariaDB, a commit in strict mode could wait forever in
+two cases. In the first case, the commit holds locks that prevent a new replica from copying the primary's data, so that replica never
+becomes synchronous. In the second case, a replica received the transaction before it became synchronous, and therefore never confirms that
+transaction. In both cases, haven ends the wait by disconnecting the clients of the primary, and logs an event.
 
 ## Hung primary
 
 Every 5 seconds, haven probes each PostgreSQL and MariaDB server. The probe opens a new connection and runs a query. It then reads one block
-from the data directory, and writes one block to an unnamed temporary file there. For PostgreSQL, it does the same in _pg_wal_. Any answer
-counts as a response, including a slow answer and an error such as "too many connections" or a full disk. If a probe gets no response,
-*haven health* reports the problem *data-server-hung*. The report appears after 10 seconds or half of *hang-timeout*, whichever is shorter.
+from the data directory, and writes one block to an unnamed temporary file there. For PostgreSQL, the probe also reads and writes one block
+in _pg_wal_. Any answer counts as a response, including a slow answer and an error such as "too many connections" or a full disk. If a probe
+gets no response, *haven health* reports the problem *data-server-hung*. The report appears after 10 seconds or half of *hang-timeout*,
+whichever is shorter.
 
 When a probe of the primary has had no response for *hang-timeout*, haven kills the server, and a synchronous replica takes over. If server
 processes are stuck in disk I/O and cannot exit, the failover proceeds anyway. This is safe, because the former primary cannot acknowledge a
 write without the replica's confirmation. haven does not kill the primary in maintenance mode, or if no replica can take over. A replica
 keeps its synchronous status while the primary hangs.
 
-A primary can also hang while haven is stopping it, for example in a switchover. haven then kills the server as soon as it reports
-*data-server-hung*, provided that a replica can take over. haven does not fail over from a hung primary to a node that has a known problem
-with running the group, such as a missing program.
+A primary can also hang while haven is stopping it, for example in a switchover. In that case, haven does not wait for the whole
+*hang-timeout*. haven kills the server as soon as the problem *data-server-hung* is reported, provided that a replica can take over. haven
+does not fail over from a hung primary to a node that has a known problem with running the group, such as a missing program.
 
 A frozen file system (*fsfreeze*(8)) counts as a hang. If a snapshot or a backup freezes the file system or suspends the server's
 processes, set *hang-timeout* higher than the longest suspension. The probe does not write to any database, so commits that wait for a
@@ -329,8 +332,8 @@ replica or for a lock do not count as a hang. The probe does not cover tablespac
 ## Full disk
 
 When less than 24 MB is free on the file system that holds the primary's data or transaction log, haven switches the database over to a
-synchronous replica that has enough space. If no synchronous replica has enough space, the primary does not change. haven considers a node
-whose disk was full healthy again when 64 MB is free on that file system.
+synchronous replica that has enough space. If no synchronous replica has enough space, no switchover takes place. The node with the full
+disk counts as healthy again when 64 MB is free on that file system.
 
 ## Growing a disk
 
@@ -375,8 +378,8 @@ In a switchover, the primary continues to serve clients until the replica has ca
 2 seconds to apply all the changes that it has received. haven waits for the replica for *start-timeout* or 60 seconds, whichever is
 shorter. If the replica still lags after that time, *haven move* fails and the primary keeps running. Groups that must run on the same node
 as the database do not move either. After such a failed switchover, *haven health* shows the problem *data-replica-lagging* until the
-replica has caught up. The lagging replica can still take over if the primary fails. There is one exception to the time limit: if the
-lagging replica's node is the only node that can run the group, the switchover continues.
+replica has caught up. The lagging replica can still take over if the primary fails. If no node other than the lagging replica can run the
+group, haven does not cancel the switchover when the time is up, but proceeds despite the lag.
 
 ## Sessions that delay a role change
 
@@ -396,8 +399,8 @@ finish.
 
 ## Options that haven overrides
 
-haven does not edit MariaDB's option files. Instead, haven overrides the following options when it starts the server. Before haven controls
-the server, *haven check* shows each override together with the value that it replaces.
+haven does not edit MariaDB's option files. Instead, haven overrides the following options when it starts the server. If you run *haven
+check* before haven has taken control of the server, the command shows each override together with the value that it replaces.
 
 *binlog_format*
 	Set to ROW. With statement-based logging, a statement can have a different result on a replica, and the difference would go undetected.
@@ -506,8 +509,8 @@ reports them as these problems:
 ## Non-transactional tables
 
 MariaDB cannot keep MyISAM, Aria, CSV, ARCHIVE and MEMORY tables consistent with its binary log across a crash. *haven check* lists the
-tables that use these engines, even before haven controls the server. *haven status* on the primary also lists them. To avoid the following
-limits, convert each table with *ALTER TABLE* _NAME_ *ENGINE=InnoDB*.
+tables that use these engines, even before haven controls the server. *haven status* on the primary also lists them. Such tables have the
+limitations listed below, which you can avoid by converting each table with *ALTER TABLE* _NAME_ *ENGINE=InnoDB*.
 
 - If the database has MyISAM, Aria, CSV or ARCHIVE tables, a server that crashed must copy all data from the primary (a full copy) before it
   replicates again.
@@ -524,8 +527,10 @@ limits, convert each table with *ALTER TABLE* _NAME_ *ENGINE=InnoDB*.
 
 ## When a replica stops being synchronous
 
-If a replica's machine crashes, haven does not promote that replica until it has caught up with the primary again. This restriction does not
-apply with *sync_relay_log* = 1. A replica whose relay log cannot be read must also catch up before it can be promoted.
+If a replica's machine crashes, its relay log might lose transactions that the replica has already acknowledged. haven therefore does not
+promote that replica until it has caught up with the primary again. This restriction does not apply with *sync_relay_log* = 1, which makes
+the replica sync each transaction to disk before acknowledging it. A replica whose relay log cannot be read must also catch up before it can
+be promoted.
 
 A replica copies all data from the primary again (a full copy) if it cannot apply a transaction. A replica also makes a full copy if a
 client connects to the replica and runs a statement that MariaDB writes to the binary log. Even *FLUSH PRIVILEGES* and *ANALYZE TABLE* are
@@ -533,11 +538,12 @@ written to the binary log. On a replica, use *FLUSH LOCAL* and *ANALYZE LOCAL* i
 from the primary. If a replica has made three full copies less than 30 minutes apart, the next copy must wait until 30 minutes after the
 third. The replica does not replicate during that wait.
 
-A MariaDB primary completes a commit as soon as any semi-synchronous replica acknowledges it, including a replica outside the cluster. While
-an external replica with *rpl_semi_sync_slave_enabled* is connected, haven therefore treats no node of the group as synchronous, and there
-is no automatic failover. When such an external replica connects, haven pauses writes on the primary until the cluster has marked all of its
-own replicas as not synchronous. A commit can be lost if the primary fails within about a second after the external replica connects.
-Set *rpl_semi_sync_slave_enabled* = 0 on all external replicas.
+A MariaDB primary completes a commit as soon as any semi-synchronous replica acknowledges it, including a replica outside the cluster. A
+completed commit might then be missing on all of the cluster's own replicas. While an external replica with *rpl_semi_sync_slave_enabled* is
+connected, haven therefore treats no node of the group as synchronous, and there is no automatic failover. When such an external replica
+connects, haven pauses writes on the primary until the cluster has marked all of its own replicas as not synchronous. A commit can be lost
+if the primary fails within about a second after the external replica connects. Set *rpl_semi_sync_slave_enabled* = 0 on all external
+replicas.
 
 ## Preserved data
 
@@ -548,9 +554,11 @@ old data leaves too little disk space for a full copy from the primary, the repl
 _before_
 	The data that this node had before its last full copy from the primary. The next time this node copies all data from the primary, haven
 	deletes the directory _.haven/before_, provided that the primary had every transaction in it. If the directory holds a transaction that
-	the primary lacked, haven keeps the directory and renames it to _kept-TIME_. This check reads the binary log, so it cannot detect
-	changes that were made with *sql_log_bin* = 0. If the old binary logs were stored outside the data directory, they stay on their own
-	file system, and the link _before/haven.binlog_ points to them.
+	the primary lacked, haven keeps the directory and renames it to _kept-TIME_. There are two exceptions. haven can delete the directory if
+	the primary lacked only *FLUSH*, *ANALYZE TABLE* or *OPTIMIZE TABLE* statements. After a crash with non-transactional tables, haven can
+	also delete the directory if it has saved the transactions in _unreplicated-TIME_. haven finds the transactions by reading the binary
+	log, so it cannot detect changes that were made with *sql_log_bin* = 0. If the old binary logs were stored outside the data directory,
+	they stay on their own file system, and the link _before/haven.binlog_ points to them.
 
 _found-TIME_
 	Data that haven found in the data directory, but that was never part of the group's replicated database.
@@ -564,9 +572,9 @@ _relay-log-TIME_
 
 # FILES
 
-haven records the history of a data directory in the following marker files. Do not create, edit or delete them. A data directory that was
-last used by an earlier release of haven has no marker files. haven can use such a data directory: missing marker files alone do not cause a
-new copy of the database from the primary. *haven-postgresql*(5) lists the files for PostgreSQL.
+haven uses the following marker files to record what has happened to a data directory, such as a crash or a restore. Do not create, edit or
+delete them. A data directory that was last used by an earlier release of haven has no marker files. haven can use such a data directory:
+missing marker files alone do not cause a new copy of the database from the primary. *haven-postgresql*(5) lists the files for PostgreSQL.
 
 ## MariaDB marker files
 

@@ -12,7 +12,7 @@ waiting, see the command *haven wait*, and the option *--wait* of the commands *
 # JSON RESULTS
 
 Every command accepts *--json*. The option does not change the exit status. Some commands have formats of their own; see *OTHER FORMATS*.
-Every other command prints one line when it ends, also after a failure. If the command line cannot be parsed, no JSON is printed. The line
+Every other command prints one line when it ends, even if it has failed. If the command line cannot be parsed, no JSON is printed. The line
 of output is a JSON object with these members:
 
 *ok*
@@ -20,9 +20,9 @@ of output is a JSON object with these members:
 
 *changed*
 	False if the command has changed nothing, for example because it is a query, was refused, or requested the state that was already in
-	effect. True if the command has changed something or might have. The value is always true for a command that sets a time limit. If
-	havend is of an older release, the value is true for every command that havend accepts. A command can fail with *changed* true, for
-	example after a timeout.
+	effect. True if the command has changed something or might have. The value is always true for a command that requests a state for a
+	limited time, such as *haven standby* _NODE_ *for* _DURATION_. Older releases of havend do not report whether a command has changed
+	anything, so the value is true for every command that they accept. A command can fail with *changed* true, for example after a timeout.
 
 *text*, *messages*
 	*text* is the human-readable output of the command. *messages* is an array of the lines that the command writes to standard error. Their
@@ -30,7 +30,7 @@ of output is a JSON object with these members:
 
 *error*, *code*
 	Present only after a failure. *error* describes the reason, and *code* is an identifier for that reason. The identifier is one of
-	havend's error codes (see *haven-socket*(7)), or *usage* or *no-daemon* for the exit statuses 2 and 3.
+	havend's error codes (see *haven-socket*(7)), *usage* (exit status 2), or *no-daemon* (exit status 3).
 
 *finished*
 	True if the requested state has been reached. Present for the commands *haven stop*, *haven start*, *haven standby* and *haven online*.
@@ -41,10 +41,11 @@ the member *haven* and, if havend is running, the member *havend*; each is an ob
 *address* and *token*.
 
 With *haven run* and *haven lock*, put *--json* before _COMMAND_, the program that haven is to run. The standard output of _COMMAND_ then
-goes to standard error, so that standard output contains only the object. The additional member *exit_status* is the exit status of
+goes to standard error, so that standard output contains only the JSON object. The additional member *exit_status* is the exit status of
 _COMMAND_, or null if haven has not tried to start it. The member *changed* is true unless *exit_status* is null. The member *code* has the
-value *command-failed* if _COMMAND_ has failed, and *terminated* if the group left the node or the lock was lost while _COMMAND_ ran. The
-value is *conflict* if another node or program has the group or lock, and *not-run* if anything else has prevented _COMMAND_ from starting.
+value *command-failed* if _COMMAND_ has failed, and *terminated* if the group left the node or the lock was lost while _COMMAND_ ran. *code*
+is *conflict* if the group runs on another node, or if another node or program holds the lock. *code* is *not-run* if anything else has
+prevented _COMMAND_ from starting.
 
 # OTHER FORMATS
 
