@@ -115,7 +115,7 @@ enum freeze_phase freeze_reported(const struct cluster *c, uint8_t g)
 {
         const struct freezing *f = &c->tenure[g].freezing;
 
-        if (epoch_none(f->unserved))
+        if (epoch_none(f->unserved) || c->settings->group[g].freeze_timeout.us == 0)
                 return f->phase;
         const struct assignment *a = assigned(c, g);
         bool yields = a && freeze_is_handback(a) && is_self(c, a->from) && has_never_served(c, g, a) &&

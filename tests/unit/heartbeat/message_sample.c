@@ -179,9 +179,9 @@ void sample_largest_message(struct message *ret_message)
                               .hold_count = DOCUMENT_GROUPS_MAX,
                               .copy_count = DOCUMENT_GROUPS_MAX,
                               .has_document = true};
+        /* A group that migrates cannot be frozen, and a migration takes more bytes. */
         for (uint32_t i = 0; i < DOCUMENT_GROUPS_MAX; i++) {
-                m->hold[i] = (struct hold){
-                        .group = i, .sealed = {1, 1}, .migration = MIGRATION_SENT, .freeze = FREEZE_DONE};
+                m->hold[i] = (struct hold){.group = i, .sealed = {1, 1}, .migration = MIGRATION_SENT};
                 m->copy[i] = (struct copy){.group = i, .asked = 1};
         }
         memcpy(m->lock, "@a-lock.with_the-longest.name-x", sizeof(m->lock));
