@@ -3,6 +3,7 @@
 
 #include "base/bytes.h"
 #include "cluster/version.h"
+#include "heartbeat/packet_groups.h"
 #include "heartbeat/section.h"
 
 #include <assert.h>
@@ -23,14 +24,6 @@ enum {
 };
 
 enum { BALLOT_FLAG_REPLY = 1U << 0, BALLOT_FLAG_GRANTED = 1U << 1, BALLOT_FLAGS = 3 };
-
-/* Flags in the upper four bits of the state byte in SECTION_HOLDS. */
-enum {
-        HOLD_FLAG_UNFIT = 1U << 4,
-        HOLD_FLAG_START_FAILED = 1U << 5,
-        HOLD_FLAG_REFUSED = 1U << 6,
-        HOLD_FLAG_SEALED = 1U << 7, /* `sealed` follows; otherwise it equals `epoch` */
-};
 
 /* Flags in the upper four bits of the state byte in SECTION_COPIES. */
 enum {
@@ -69,12 +62,6 @@ const char *packet_refusal_name(enum packet_refusal refusal)
 }
 
 /* --- Encoding --- */
-
-static void put_epoch(struct writer *w, struct epoch e)
-{
-        put_u32(w, e.term);
-        put_u32(w, e.n);
-}
 
 static void put_span(struct writer *w, span s)
 {
@@ -199,64 +186,6 @@ static void put_result(struct writer *w, const struct order_result *result)
         part_end(w, content);
 }
 
-static void put_holds(struct writer *w, const struct message *m)
-{
-        assert(m->hold_count <= DOCUMENT_GROUPS_MAX);
-        if (m->hold_count == 0)
-                return;
-        uint8_t *content = field_begin(w, SECTION_HOLDS);
-        for (size_t i = 0; i < m->hold_count; i++) {
-                const struct hold *h = &m->hold[i];
-                unsigned state = (unsigned)h->state;
-                state |= h->unfit ? HOLD_FLAG_UNFIT : 0U;
-                state |= h->start_failed ? HOLD_FLAG_START_FAILED : 0U;
-                state |= h->refused ? HOLD_FLAG_REFUSED : 0U;
-                state |= epoch_equal(h->epoch, h->sealed) ? 0U : HOLD_FLAG_SEALED;
-                put_u32(w, h->group);
-                put_u8(w, (uint8_t)state);
-                put_epoch(w, h->epoch);
-                if (state & HOLD_FLAG_SEALED)
-                        put_epoch(w, h->sealed);
-        }
-        part_end(w, content);
-}
-
-static void put_migrations(struct writer *w, const struct message *m)
-{
-        bool any = false;
-
-        for (size_t i = 0; i < m->hold_count; i++)
-                any |= m->hold[i].migration != MIGRATION_NONE;
-        if (!any)
-                return;
-        uint8_t *content = field_begin(w, SECTION_MIGRATIONS);
-        for (const struct hold *h = m->hold; h < m->hold + m->hold_count; h++) {
-                if (h->migration == MIGRATION_NONE)
-                        continue;
-                put_u32(w, h->group);
-                put_u8(w, (uint8_t)h->migration);
-                put_epoch(w, h->migration_epoch);
-        }
-        part_end(w, content);
-}
-
-static void put_frozen(struct writer *w, const struct message *m)
-{
-        const struct hold *h = m->hold, *end = m->hold + m->hold_count;
-
-        while (h < end && h->freeze == FREEZE_NONE)
-                h++;
-        if (h == end)
-                return;
-        uint8_t *content = field_begin(w, SECTION_FROZEN);
-        for (; h < end; h++)
-                if (h->freeze != FREEZE_NONE) {
-                        put_u32(w, h->group);
-                        put_u8(w, (uint8_t)h->freeze);
-                }
-        part_end(w, content);
-}
-
 static void put_document(struct writer *w, const struct message *m)
 {
         if (!m->has_document)
@@ -365,7 +294,7 @@ int packet_encode(const struct message *m, uint8_t *body, size_t size)
         put_ballot(&w, &m->ballot);
         put_order(&w, &m->order);
         put_result(&w, &m->result);
-        put_holds(&w, m);
+        packet_put_holds(&w, m);
         put_document(&w, m);
         put_watchdog(&w, m->watchdog);
         put_names(&w, m);
@@ -374,8 +303,8 @@ int packet_encode(const struct message *m, uint8_t *body, size_t size)
         put_penalty(&w, m->penalty);
         put_pace(&w, &m->pace);
         put_lock(&w, m->lock);
-        put_migrations(&w, m);
-        put_frozen(&w, m);
+        packet_put_migrations(&w, m);
+        packet_put_frozen(&w, m);
         return w.failed ? -EMSGSIZE : (int)(w.at - body);
 }
 
@@ -388,15 +317,6 @@ static struct version get_version(struct reader *r, bool *good)
 
         *good = *good && (v.author < DOCUMENT_NODES_MAX || v.author == NODE_NONE);
         return v;
-}
-
-static struct epoch get_epoch(struct reader *r)
-{
-        struct epoch e;
-
-        e.term = get_u32(r);
-        e.n = get_u32(r);
-        return e;
 }
 
 static span get_span(struct reader *r, bool *good)
@@ -506,60 +426,6 @@ static void get_result(struct reader *r, struct message *m, bool *good)
         *good = *good && m->result.id != 0;
 }
 
-static struct hold *find_hold(struct message *m, uint32_t group)
-{
-        for (size_t i = 0; i < m->hold_count; i++)
-                if (m->hold[i].group == group)
-                        return &m->hold[i];
-        return NULL;
-}
-
-static void get_holds(struct reader *r, struct message *m, bool *good)
-{
-        while (*good && !r->failed && reader_left(r) > 0) {
-                if (m->hold_count == DOCUMENT_GROUPS_MAX) {
-                        *good = false;
-                        return;
-                }
-                struct hold *h = &m->hold[m->hold_count];
-                h->group = get_u32(r);
-                uint8_t state = get_u8(r);
-                h->state = state & 0x0f;
-                h->unfit = (state & HOLD_FLAG_UNFIT) != 0;
-                h->start_failed = (state & HOLD_FLAG_START_FAILED) != 0;
-                h->refused = (state & HOLD_FLAG_REFUSED) != 0;
-                h->epoch = get_epoch(r);
-                h->sealed = state & HOLD_FLAG_SEALED ? get_epoch(r) : h->epoch;
-                *good = h->state <= HOLD_FAILED && !find_hold(m, h->group);
-                m->hold_count++;
-        }
-}
-
-static void get_migrations(struct reader *r, struct message *m, bool *good)
-{
-        while (*good && !r->failed && reader_left(r) > 0) {
-                struct hold *h = find_hold(m, get_u32(r));
-                uint8_t phase = get_u8(r);
-                struct epoch epoch = get_epoch(r);
-                *good = h && !h->migration && phase != MIGRATION_NONE && phase < MIGRATION_PHASES;
-                if (*good) {
-                        h->migration = phase;
-                        h->migration_epoch = epoch;
-                }
-        }
-}
-
-static void get_frozen(struct reader *r, struct message *m, bool *good)
-{
-        while (*good && !r->failed && reader_left(r) > 0) {
-                struct hold *h = find_hold(m, get_u32(r));
-                uint8_t phase = get_u8(r);
-                *good = h && !h->freeze && phase != FREEZE_NONE && phase < FREEZE_PHASES;
-                if (*good)
-                        h->freeze = phase;
-        }
-}
-
 static void get_copies(struct reader *r, struct message *m, bool *good)
 {
         while (*good && !r->failed && reader_left(r) > 0) {
@@ -621,7 +487,7 @@ static enum packet_refusal get_section(uint8_t tag, struct reader *r, struct mes
         case SECTION_BALLOT: get_ballot(r, m, &good); break;
         case SECTION_ORDER: get_order(r, m, &good); break;
         case SECTION_RESULT: get_result(r, m, &good); break;
-        case SECTION_HOLDS: get_holds(r, m, &good); break;
+        case SECTION_HOLDS: packet_get_holds(r, m, &good); break;
         case SECTION_WATCHDOG: m->watchdog = get_span(r, &good); break;
         case SECTION_NAMES:
                 m->from_id = get_u32(r);
@@ -636,8 +502,8 @@ static enum packet_refusal get_section(uint8_t tag, struct reader *r, struct mes
         case SECTION_PENALTY: m->penalty = get_u16(r); break;
         case SECTION_PACE: get_pace(r, &m->pace, &good); break;
         case SECTION_LOCK: get_lock(r, m, &good); break;
-        case SECTION_MIGRATIONS: get_migrations(r, m, &good); break;
-        case SECTION_FROZEN: get_frozen(r, m, &good); break;
+        case SECTION_MIGRATIONS: packet_get_migrations(r, m, &good); break;
+        case SECTION_FROZEN: packet_get_frozen(r, m, &good); break;
         case SECTION_POST:
         case SECTION_SIZE_TEST: return PACKET_ACCEPTED;
         case SECTION_DOCUMENT:
