@@ -22,6 +22,7 @@ struct freezing {
         enum freeze_phase phase;    /* never FREEZE_YIELDED */
         bool resuming;              /* the start in progress resumes the frozen group */
         instant since;              /* when the freezing began */
+        instant resumed;            /* when the group was last resumed */
         instant ready_since;        /* since when only the leader's decision is missing */
         instant disconnected_until; /* a move before this time is attributed to a loss of the network */
         struct epoch unserved;      /* an epoch of this node that has certainly not finished its start */

@@ -8,6 +8,9 @@
 #define PENDING_TIMEOUT span_s(2)
 /* How long a node that is ready to resume a group waits for the leader to allow it. */
 #define DECISION_TIMEOUT span_s(3)
+/* The shortest time between two resumptions. A lease that is always renewed slightly too late would otherwise
+ * freeze and resume the group at every heartbeat. */
+#define RESUME_INTERVAL span_ms(250)
 
 bool freeze_is_supported(const struct cluster *c)
 {
@@ -58,7 +61,10 @@ bool freeze_begin(struct cluster *c, uint8_t g, const char *why)
 
         if (!can_freeze(c, g))
                 return false;
-        t->freezing = (struct freezing){.phase = FREEZE_PENDING, .since = c->now, .ready_since = c->now};
+        t->freezing = (struct freezing){.phase = FREEZE_PENDING,
+                                        .since = c->now,
+                                        .ready_since = c->now,
+                                        .resumed = t->freezing.resumed};
         t->adopted = false;
         tenure_set_hold(c, g, HOLD_STARTING);
         note(c, NOTE_GROUP_STOPPED, CODE_GROUP_FROZEN, group->name,
@@ -240,6 +246,9 @@ void freeze_settle(struct cluster *c, uint8_t g, const struct assignment *a)
         restart_with_settle(c, g);
         if (!ready || t->freezing.phase != FREEZE_DONE || !may_resume(c, a) || tenure_start_obstacle(c, g, a))
                 return;
+        if (instant_before(c->now, instant_add(t->freezing.resumed, RESUME_INTERVAL)))
+                return;
+        t->freezing.resumed = c->now;
         t->freezing.phase = FREEZE_NONE;
         t->freezing.resuming = c->changed = true;
         act(c, ACTION_START, g, t->epoch, may_be_split(c));
