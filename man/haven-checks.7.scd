@@ -103,9 +103,9 @@ These settings apply to all check types.
 
 *timeout* = _TIME_
 	A probe fails if it has not finished within this time. The timeout must not exceed the *interval* setting. This limit does not apply to
-	checks of a load balancer's real servers (in a *pool* section), or to checks in a *node* section. If a probe of such a check is still
-	running when the next probe is due, haven skips the next probe. Range: 10ms to 1h. Default: 1s. If *interval* is shorter than 1s, the
-	default is *interval*.
+	checks of a load balancer's real servers (in a *pool* section), or to checks in a *node* section. If a probe of a *pool* or *node* check
+	is still running when the next probe is due, haven skips the next probe. Range: 10ms to 1h. Default: 1s. If *interval* is shorter than
+	1s, the default is *interval*.
 
 *fall* = _NUMBER_
 	Number of consecutive failures after which the check is down. Range: 1 to 64. Default: 3.

@@ -174,8 +174,8 @@ and stopped in reverse order. There can be at most 64 groups, each with up to 32
 	With *everywhere = yes*, runs the group on only this many of its nodes. If an instance is lost, the first eligible node in the *nodes*
 	list that has no instance starts a new one; this requires a quorum. A running instance does not move back when its original node
 	recovers. During a network partition, more than _NUMBER_ instances can run: a node without a quorum keeps its instance, while the other
-	nodes start a replacement. The group's *load* counts against the capacity of all of its nodes, even those without an instance. Other
-	groups cannot name this group in *with*. Range: 1 to 16. Default: all nodes.
+	nodes start a replacement. The group's full *load* is reserved on every node in *nodes*, whether or not an instance is running there.
+	Other groups cannot name this group in *with*. Range: 1 to 16. Default: all nodes.
 
 *notify* = _COMMAND_
 	Command that a node runs, as root, when its own state for this group changes, for example from BACKUP to MASTER. This applies to every

@@ -439,7 +439,7 @@ program writes to or touches a file whose damage has not been found yet, haven c
 
 If a program changes a file that is known to be damaged, the new content is replicated, and the replicas quarantine their versions. The
 replicas also quarantine their versions if a damaged file is deleted, or if the existing content of a large log changes although programs
-only append to the log. Each of these events pauses replication for one full scan of the directory.
+only append to the log. After each of these events, haven scans the whole directory, and replication waits until that scan has finished.
 
 If a program changes a file on the primary or opens it for writing just as haven repairs the file, haven undoes the repair. In rare cases, a
 program writes to the version of the file that haven is replacing at that moment. That version is quarantined, so the newly written data is

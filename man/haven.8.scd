@@ -529,8 +529,8 @@ The pause gives each node time to rewrite its data on the quorum disk with the n
 *init* [*-n*|*--node* _NODE_] [*--state-dir* _DIR_] [*--force*|*--if-missing*]
 	Creates the node's persistent state in _DIR_ (default: _/var/lib/haven_). Run it once, before havend starts for the first time. The
 	state files record how the node has voted in leader elections, so that the node never votes twice in one election. A node that starts
-	without these files cannot vote at first; the other nodes restore its vote automatically. With *--if-missing*, existing state is left as
-	it is and is not an error.
+	without these files is not allowed to vote until the other nodes have a quorum without it. They then readmit the node automatically.
+	With *--if-missing*, existing state is left as it is and is not an error.
 
 	*--force* overwrites existing state files, provided that no havend is using them. *--force* does not delete the files of a replicated
 	database on the node. However, haven no longer knows that it has managed those database files. *First start* in *haven-databases*(5)

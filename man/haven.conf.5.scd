@@ -491,8 +491,8 @@ only if the unit is not running stably again within *start-timeout*.
 
 If someone starts the unit on a node that is not running its group, *haven events* and *haven status* report this. If the group must never
 run on two nodes at once (*exclusive = data*), haven also stops the unit on that node, except in maintenance mode. While the manually
-started unit is running, no other node starts that unit. Because resources start in order, the resources listed after the unit in the group
-do not start either.
+started unit is running, no other node starts that unit. Because resources start in order, the other nodes do not start the resources that
+are listed after the unit either.
 
 *warm* = *yes*|*no*
 	With *yes*, a switchover can start the service on the new node before the service has stopped on the old node. This shortens the
