@@ -195,7 +195,7 @@ def test_check_asks_the_agents_on_request(servers):
     ocf bad { agent = heartbeat:anything  binfile = /usr/local/bin/missing }
 }
 """
-    c = servers(nodes=1, groups=[text], prepare=RUN)
+    c = servers(nodes=1, groups=[text], prepare="\n".join([RUN, NO_PROFILE]))
     c.start(wait=False)
     alpha, path = c["alpha"], c.config_path("alpha")
     assert "validate-all" not in alpha.haven("check", path).stderr
