@@ -62,7 +62,8 @@ class Pair:
             run("truncate", "-s", "64M" if LVM else "32M", data)
             run("truncate", "-s", "32M", state)
             run("mkfs.ext4", "-q", state)
-            self.guests[name] = Guest(lab, name, modules=["drbd", "dm-mod", "dm-snapshot", "dm-delay"], disks=[data, state])
+            # Each LVM command locks its memory, and those of haven and of a test can run at the same time.
+            self.guests[name] = Guest(lab, name, memory=256, modules=["drbd", "dm-mod", "dm-snapshot", "dm-delay"], disks=[data, state])
             self.guests[name].boot()
         witness = Witness(lab)
         key = os.path.join(lab.directory, "key")

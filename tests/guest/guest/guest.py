@@ -208,6 +208,8 @@ class Guest:
         assert job in self.ended, "%s went off before this ended: %s" % (self.name, self.text(job).strip())
         done = subprocess.CompletedProcess(self.text(job).strip(), self.ended.pop(job), self.text(job + ".out"),
                                            self.text(job + ".err"))
+        if check and done.returncode == 137:  # SIGKILL
+            done.stderr += self.run("dmesg | grep -i 'out of memory'", check=False).stdout
         if check and done.returncode != 0:
             raise RuntimeError("%s: %s: exit %d: %s" % (self.name, done.args, done.returncode,
                                                         (done.stderr or done.stdout).strip()))
