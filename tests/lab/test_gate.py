@@ -150,6 +150,8 @@ def test_a_new_lease_is_none_for_what_was_left_of_the_old(pair, lab):
     still = c.machine("alpha").kill([supervisor, core], signal.SIGSTOP)
     crowd.front.wait_answer("beta", after=still)
     first = crowd.front.first("beta", after=still)
+    # If alpha returns while beta is still starting the service, the leader cancels the failover.
+    c.wait_group("web", "beta", names=["beta", "gamma"])
     c["alpha"].thaw(core)
     wait_for(lambda: os.path.exists(stopping), 30, "alpha stops the service")
     c.wait_status(lambda s: s["quorum"]["held"] and all(n["state"] == "online" for n in s["nodes"]), "all online again")
