@@ -195,11 +195,21 @@ def lies_on(guest, table):
 WHOLE, BROKEN = "0 $size linear $where", "0 $size error"
 SLOW, HANGING = ["0 $size delay $where 0 $where %d" % ms for ms in (10000, 600000)]
 
+# DRBD completes the detach of a primary's disk only after it has run a handler, which takes seconds on a busy machine.
+HANDLER = "/sys/module/drbd/parameters/usermode_helper"
+SLOW_DETACH = """cat >/run/handler <<'END'
+#!/bin/sh
+[ "$1" != pri-on-incon-degr ] || sleep 5
+exec /sbin/drbdadm "$@"
+END
+chmod +x /run/handler; dmesg --clear; printf /run/handler >""" + HANDLER
+
 
 def test_who_is_cut_off_acknowledges_nothing_and_gives_it_up(pair, rows):
     """Its disk is slow: DRBD ends the kernel if that completes anything after it was taken away."""
     owner, other = pair.roles()
     rows.wait_more(pair.story)
+    pair.guests[owner].run(SLOW_DETACH)
     if LVM:
         lies_on(pair.guests[owner], SLOW)
         pair.guests[owner].run("until grep -q ' lo:[1-9]' /proc/drbd; do sleep 0.1; done")
@@ -210,9 +220,11 @@ def test_who_is_cut_off_acknowledges_nothing_and_gives_it_up(pair, rows):
              90, lambda: owner + " has let go\n" + pair.story(), 0.5)
     if LVM:
         lies_on(pair.guests[owner], WHOLE)
+    kernel_log = pair.guests[owner].run("printf /sbin/drbdadm >%s; dmesg" % HANDLER).stdout
     pair.lab.heal()
     pair.wait_in_step(other)
     rows.check()
+    assert "new current UUID" not in kernel_log, "a new data generation leads to a split brain\n" + kernel_log
 
 
 def test_who_loses_its_disk_gives_the_group_away(pair, rows):

@@ -18,7 +18,8 @@
 #define UP_MS      5000
 #define PROBE_MS   3000 /* Interval between probes of an unusable disk. */
 #define UNASKED_MS 2000
-#define TRIES      5 /* Failures in a row before haven gives up on an action. */
+#define DETACH_MS  30000 /* Longest wait for a detach, which never completes if the disk hangs. */
+#define TRIES      5     /* Failures in a row before haven gives up on an action. */
 
 #define KERNEL_SAID (256 * 1024) /* /proc/drbd has 200 to 400 bytes for each device. */
 
@@ -31,6 +32,7 @@ struct drbd {
         struct data_is last;
         bool waited, dropped;  /* The last look had to wait for the peer; see also drbd_wish.dropped. */
         uint64_t frozen_since; /* Start of a needless I/O suspension without a handler request, or 0. */
+        uint64_t detach_until; /* End of the wait for the detach that is in progress, or 0. */
 
         bool adjust;             /* The kernel uses an outdated configuration. */
         bool probed;             /* get-gi has read the metadata, so the next four fields are valid. */
@@ -127,6 +129,10 @@ static void see(struct data *d, struct drbd *m)
         if (!m->seen)
                 return;
         m->now.fresh = m->fresh;
+        if (!m->now.detaching)
+                m->detach_until = 0;
+        else if (m->detach_until == 0)
+                m->detach_until = data_now_ms() + DETACH_MS;
         m->ask.split &= m->now.link != DRBD_LINKED;
         m->attached = m->now.known && (m->attached || m->now.disk >= DRBD_INCONSISTENT);
         if (m->now.primary)
@@ -151,6 +157,7 @@ static struct drbd_wish wish_of(const struct data *d, enum data_goal goal)
 
         return (struct drbd_wish){
                 .goal = goal,
+                .detach_overdue = m->detach_until != 0 && data_now_ms() > m->detach_until,
                 .alone = goal == DATA_LEAD && !(d->want.wait & ~(UINT64_C(1) << d->settings.self)),
                 .dropped = m->dropped,
                 .chosen = d->want.begin != DATA_KEPT,

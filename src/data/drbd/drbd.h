@@ -36,6 +36,8 @@ struct drbd_state {
         bool primary, peer_primary;
         bool frozen; /* I/O is suspended until DRBD learns whether the peer is outdated. */
         bool busy;   /* The local disk has pending requests. */
+        /* `disk` is DRBD_NO_DISK, but DRBD can still write its metadata to the disk. */
+        bool detaching;
         enum drbd_disk disk, peer_disk;
         enum drbd_link link;
         uint64_t missing; /* Bytes that DRBD knows to be out of sync. */
@@ -58,6 +60,7 @@ bool drbd_generations_read(const char *text, uint64_t ret_generation[static DRBD
 /* The desired state of the device, as input to drbd_plan(). */
 struct drbd_wish {
         enum data_goal goal;
+        bool detach_overdue; /* Suspended writes must not wait any longer for the disk to be detached. */
         /* The next five fields apply to the primary. */
         bool alone; /* The cluster has committed the peer's removal from the synchronous set. */
         /* The peer was removed because its node is unreachable, but DRBD still considers it connected. */

@@ -56,9 +56,14 @@ static struct drbd_plan take(const struct drbd_state *s, const struct drbd_wish 
 
 /* Makes the writes that are waiting for the peer fail, by detaching the disk and then resuming I/O. The
  * detach is forced, because a normal detach would block too. However, DRBD crashes the kernel if the disk
- * completes a request after a forced detach, so the disk must be idle first. */
-static struct drbd_plan fail_writes(const struct drbd_state *s)
+ * completes a request after a forced detach, so the disk must be idle first.
+ *
+ * A forced detach completes in the background. Until then, resuming I/O starts a new data generation on the
+ * disk, which DRBD reports as a split brain when the nodes reconnect. */
+static struct drbd_plan fail_writes(const struct drbd_state *s, const struct drbd_wish *w)
 {
+        if (s->detaching && !w->detach_overdue)
+                return wait_for("waiting for DRBD to detach the backing disk");
         if (s->disk == DRBD_NO_DISK)
                 return do_it(DRBD_RESUME);
         return s->busy ? wait_for("waiting for the backing disk to complete pending writes")
@@ -69,7 +74,7 @@ static struct drbd_plan keep(const struct drbd_state *s, const struct drbd_wish 
 {
         if (s->frozen && s->link != DRBD_LINKED) {
                 if (w->lost)
-                        return fail_writes(s);
+                        return fail_writes(s, w);
                 if (w->alone && w->unasked)
                         return do_it(DRBD_RESUME);
                 return wait_for(
@@ -82,9 +87,9 @@ static struct drbd_plan keep(const struct drbd_state *s, const struct drbd_wish 
 
 /* Demotes the device. Nothing is mounted when this is called, so no application depends on the writes that
  * are still suspended. */
-static struct drbd_plan give(const struct drbd_state *s)
+static struct drbd_plan give(const struct drbd_state *s, const struct drbd_wish *w)
 {
-        return s->frozen && s->link != DRBD_LINKED ? fail_writes(s) : do_it(DRBD_SECONDARY);
+        return s->frozen && s->link != DRBD_LINKED ? fail_writes(s, w) : do_it(DRBD_SECONDARY);
 }
 
 /* Returns true if the replica must not reconnect yet (K2). A replica that was down may lack writes that it
@@ -99,7 +104,7 @@ static bool stays_away(const struct drbd_state *s, const struct drbd_wish *w)
 static struct drbd_plan follow(const struct drbd_state *s, const struct drbd_wish *w)
 {
         if (s->primary)
-                return give(s);
+                return give(s, w);
         if (s->disk ==
             /* The next start attaches the disk again, which is the only way to undo DRBD_DETACH. */
             DRBD_NO_DISK)
@@ -119,7 +124,7 @@ struct drbd_plan drbd_plan(const struct drbd_state *s, const struct drbd_wish *w
         switch (w->goal) {
         case DATA_LEAD: return s->primary ? keep(s, w) : take(s, w);
         case DATA_FOLLOW: return follow(s, w);
-        default: return s->primary ? give(s) : do_it(DRBD_DOWN);
+        default: return s->primary ? give(s, w) : do_it(DRBD_DOWN);
         }
 }
 

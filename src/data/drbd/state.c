@@ -49,6 +49,11 @@ static enum drbd_disk disk_named(const char *name)
         return DRBD_UNSEEN;
 }
 
+static bool is_detaching(const char *name)
+{
+        return disk_named(name) == DRBD_NO_DISK && strcmp(name, "Diskless") != 0;
+}
+
 static enum drbd_disk disk_of(const char *line, const char *key)
 {
         char text[VALUE];
@@ -66,6 +71,7 @@ static void read_line(const char *line, struct drbd_state *s)
                 s->frozen = strstr(value(line, "suspended", text), "fencing") != NULL;
         } else if (strncmp(line, "exists device ", 14) == 0) {
                 s->disk = disk_of(line, "disk");
+                s->detaching = is_detaching(value(line, "disk", text));
                 s->busy = strtoul(value(line, "lower-pending", text), NULL, 10) != 0;
         } else if (strncmp(line, "exists connection ", 18) == 0) {
                 value(line, "connection", text);
@@ -124,6 +130,7 @@ void drbd_state_read_kernel(const char *text, unsigned minor, struct drbd_state 
                                                  .peer_primary = strcmp(peer, "Primary") == 0,
                                                  .frozen = flags[1] == 's',
                                                  .disk = disk_named(disk),
+                                                 .detaching = is_detaching(disk),
                                                  .peer_disk = disk_named(peer_disk),
                                                  .link = link_named(link)};
                 at += strlen(line);

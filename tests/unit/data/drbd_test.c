@@ -215,6 +215,11 @@ static void test_plans(void **state)
                 {{ON, .disk = DRBD_NO_DISK, .link = DRBD_SEEKING, .primary = true, .frozen = true},
                  {LEADS, .lost = true},
                  DRBD_RESUME},
+                {{ON, .detaching = true, .primary = true, .frozen = true}, {LEADS, .lost = true}, DRBD_WAIT},
+                {{ON, .detaching = true, .primary = true, .frozen = true}, {FOLLOWS}, DRBD_WAIT},
+                {{ON, .detaching = true, .primary = true, .frozen = true},
+                 {FOLLOWS, .detach_overdue = true},
+                 DRBD_RESUME},
                 /* the others */
                 {{TOGETHER, .primary = true}, {FOLLOWS}, DRBD_SECONDARY},
                 {{APART, .primary = true, .frozen = true}, {FOLLOWS}, DRBD_DETACH},
