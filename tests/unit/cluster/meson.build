@@ -8,5 +8,9 @@ foreach name : ['brain', 'copies']
                                      dependencies: [base, cluster, cmocka]))
 endforeach
 foreach name : ['placement', 'timing', 'pace', 'speed', 'witness', 'register', 'arbiter_fence']
-  test('cluster-' + name, executable('test-cluster-' + name, name + '_test.c', dependencies: [base, cluster, cmocka]))
+  cluster_test = executable('test-cluster-' + name, name + '_test.c', dependencies: [base, cluster, cmocka])
+  test('cluster-' + name, cluster_test)
+  if name == 'speed'
+    benchmark('cluster-step-cost', cluster_test, args: '--benchmark')
+  endif
 endforeach

@@ -1,6 +1,6 @@
-/* What a step of the brain costs in the largest cluster that a configuration may have: sixteen nodes that all
- * hear each other, sixty-four groups that share their room. Run for a few virtual seconds on a network that
- * loses nothing; time is taken around the leader's steps alone. */
+/* Runs the largest supported cluster, 16 nodes with 64 groups, for three simulated seconds without packet loss.
+ * The test checks that all groups start. The benchmark (`meson test --benchmark cluster-step-cost`) also checks
+ * the CPU time of the leader's steps against its target. */
 #include "cluster/cluster.h"
 
 #include "base/text.h"
@@ -14,10 +14,11 @@
 
 #include <cmocka.h>
 
-#define NODES  16
-#define GROUPS 64
-#define STEP_MOST_US                                                                                         \
-        1000 /* on the mean; a hundredth of a heartbeat. Sanitizers and a busy machine included */
+#define NODES        16
+#define GROUPS       64
+#define STEP_MOST_US 1000 /* Target for the mean: a hundredth of a heartbeat interval. */
+
+static bool benchmark;
 
 struct net {
         struct cluster_settings settings[NODES];
@@ -149,7 +150,7 @@ static void turn(struct net *n)
         }
 }
 
-static void a_step_of_the_largest_cluster_is_quick(void **state)
+static void the_largest_cluster_starts_all_groups(void **state)
 {
         struct net *n = calloc(1, sizeof(*n));
         unsigned started = 0;
@@ -169,17 +170,19 @@ static void a_step_of_the_largest_cluster_is_quick(void **state)
         print_message(
                 "16 nodes, 64 groups: %.1f us a step of the leader, %.0f steps a second, %zu kB of memory\n",
                 (double)n->spent_ns / 1000 / (double)n->steps, (double)n->steps, cluster_size() / 1024);
-        assert_true(n->spent_ns / (int64_t)n->steps < STEP_MOST_US * 1000);
+        if (benchmark)
+                assert_true(n->spent_ns / (int64_t)n->steps < STEP_MOST_US * 1000);
         for (uint8_t i = 0; i < NODES; i++)
                 free(n->brain[i]);
         free(n);
 }
 
-int main(void)
+int main(int argc, char **argv)
 {
         const struct CMUnitTest tests[] = {
-                cmocka_unit_test(a_step_of_the_largest_cluster_is_quick),
+                cmocka_unit_test(the_largest_cluster_starts_all_groups),
         };
 
+        benchmark = argc == 2 && strcmp(argv[1], "--benchmark") == 0;
         return cmocka_run_group_tests_name("speed", tests, NULL, NULL);
 }
