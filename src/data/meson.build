@@ -41,7 +41,7 @@ if mariadb.found()
 endif
 
 # DRBD needs no library: its own programs speak with the kernel, and the kernel asks by haven-drbd.
-data_engines += shared_module('haven-data-drbd', 'drbd/drbd.c', 'drbd/ask.c', 'drbd/disk.c', 'drbd/file.c', 'drbd/keep.c', 'drbd/plan.c', 'drbd/refusal.c', 'drbd/setup.c', 'drbd/state.c', 'drbd/volume.c',
+data_engines += shared_module('haven-data-drbd', 'drbd/drbd.c', 'drbd/ask.c', 'drbd/disk.c', 'drbd/file.c', 'drbd/keep.c', 'drbd/plan.c', 'drbd/query.c', 'drbd/refusal.c', 'drbd/setup.c', 'drbd/state.c', 'drbd/volume.c',
                               '../agent/run.c', name_prefix: '', dependencies: [data_talk, sodium], include_directories: inc, install: true,
                               install_dir: libexecdir)
 data_engines += executable('haven-drbd', 'drbd/call.c', dependencies: base, link_whole: helper_lib, include_directories: inc, install: true,

@@ -1,7 +1,6 @@
 /* The DRBD engine of haven-data: reads the device's state and runs drbdadm for each action of plan.c. */
 #include "data/drbd/drbd.h"
 
-#include "base/file.h"
 #include "base/text.h"
 #include "data/error_text.h"
 
@@ -20,8 +19,6 @@
 #define UNASKED_MS 2000
 #define DETACH_MS  30000 /* Longest wait for a detach, which never completes if the disk hangs. */
 #define TRIES      5     /* Failures in a row before haven gives up on an action. */
-
-#define KERNEL_SAID (256 * 1024) /* /proc/drbd has 200 to 400 bytes for each device. */
 
 struct drbd {
         struct drbd_setup at;
@@ -94,38 +91,9 @@ static int begin(struct data *d)
 
 /* Observing the device. */
 
-static bool is_missing(const char *said)
-{
-        return strcasestr(said, "no such resource") != NULL || strcasestr(said, "unknown resource") != NULL;
-}
-
-static bool ask_programs(const struct data *d, struct drbd *m)
-{
-        char said[DRBD_SAID];
-        char *argv[] = {m->at.setup, "events2", "--now", "--statistics", (char *)d->settings.resource, NULL};
-        int status = drbd_run(argv, said);
-
-        if (status < 0 || (status > 0 && !is_missing(said)))
-                return false;
-        drbd_state_read(status == 0 ? said : "", &m->now);
-        return true;
-}
-
-static bool ask_kernel(struct drbd *m)
-{
-        static char said[KERNEL_SAID];
-        ssize_t n = file_read(DRBD_KERNEL, said, sizeof(said) - 1);
-
-        if (n <= 0)
-                return false;
-        said[n] = '\0';
-        drbd_state_read_kernel(said, m->at.minor, &m->now);
-        return true;
-}
-
 static void see(struct data *d, struct drbd *m)
 {
-        m->seen = m->at.version >= 9 ? ask_programs(d, m) : ask_kernel(m);
+        m->seen = drbd_query(&m->at, d->settings.resource, &m->now);
         if (!m->seen)
                 return;
         m->now.fresh = m->fresh;

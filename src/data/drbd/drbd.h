@@ -154,6 +154,8 @@ int drbd_set_up(struct data *d, struct drbd_setup *ret_setup);
 /* Runs a short-lived program and captures its output in `said`. Returns the exit status, or -1 if the program
  * could not be run, was killed or timed out. */
 int drbd_run(char *const argv[], char said[static DRBD_SAID]);
+/* Reads the state of the device (query.c). On failure, returns false and leaves `ret_state` unchanged. */
+bool drbd_query(const struct drbd_setup *at, const char *resource, struct drbd_state *ret_state);
 
 /* Maximum number of pending fence-peer requests (ask.c). */
 #define DRBD_CALLS 8
