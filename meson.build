@@ -53,13 +53,13 @@ inc = include_directories('src')
 lively = get_option('b_sanitize') != 'none' and get_option('optimization') == '0' ? ['-O1'] : []
 
 # One folder, one room, one static library; dependencies run downwards in this list only.
-rooms = ['src/base', 'src/problem', 'src/cluster', 'src/config', 'src/heartbeat', 'src/takeover', 'src/child', 'src/data', 'src/agent', 'src/mount', 'src/mirror', 'src/gluster', 'src/nfs', 'src/monitor',
+rooms = ['src/base', 'src/problem', 'src/cluster', 'src/config', 'src/heartbeat', 'src/child', 'src/takeover', 'src/cloud', 'src/bgp', 'src/data', 'src/agent', 'src/mount', 'src/mirror', 'src/gluster', 'src/nfs', 'src/monitor',
          'src/director', 'src/resource', 'src/watch', 'src/alert', 'src/disk', 'src/pill', 'src/fence', 'src/api', 'src/lib', 'src/main', 'src/web',
          'src/import', 'src/admin', 'src/cli', 'tests/lab', 'man', 'packaging']
 if get_option('tests')
   rooms += ['sim', 'tests/unit/base', 'tests/unit/problem', 'tests/unit/cluster', 'tests/unit/config', 'tests/unit/heartbeat', 'tests/unit/takeover',
             'tests/unit/resource', 'tests/unit/agent', 'tests/unit/mount', 'tests/unit/nfs', 'tests/unit/gluster', 'tests/unit/mirror', 'tests/unit/data', 'tests/unit/monitor', 'tests/unit/watch', 'tests/unit/alert', 'tests/unit/director',
-            'tests/unit/child', 'tests/unit/disk', 'tests/unit/import', 'tests/unit/fence', 'tests/unit/admin', 'tests/unit/api', 'tests/unit/main', 'tests/unit/core', 'tests/fuzz', 'tests/guest', 'tests/fresh', 'tests', 'bench']
+            'tests/unit/bgp', 'tests/unit/child', 'tests/unit/cloud', 'tests/unit/disk', 'tests/unit/import', 'tests/unit/fence', 'tests/unit/admin', 'tests/unit/api', 'tests/unit/main', 'tests/unit/core', 'tests/unit/packaging', 'tests/fuzz', 'tests/guest', 'tests/fresh', 'tests', 'bench']
 endif
 fs = import('fs')
 foreach room : rooms

@@ -8,7 +8,6 @@ import re
 import shutil
 
 import databases_haven
-import yaml
 from databases_hand import HBA, PAIRS, POSTGRESQL
 from lab import wait_for
 from lab.etcd import Etcd
@@ -118,6 +117,7 @@ class Patroni(Subject):
         os.chmod(self.callback, 0o755)
 
     def config(self, machine):
+        import yaml  # It is installed together with Patroni, after this module has been loaded.
         own, path = machine.address["front"], os.path.join(self.lab.directory, machine.name + ".yml")
         with open(path, "w", encoding="utf-8") as f:
             yaml.safe_dump({
@@ -166,6 +166,7 @@ class PatroniFast(Patroni):
 
 class Haven(Subject):
     name, title = "haven", "haven, default times"
+    timing = None  # as for lab.haven.Cluster
 
     @classmethod
     def missing(cls):
@@ -173,7 +174,7 @@ class Haven(Subject):
 
     def __init__(self, lab):
         self.lab = lab
-        self.cluster = databases_haven.make_cluster(lab, self.engine, watch=False, settings=self.settings)
+        self.cluster = databases_haven.make_cluster(lab, self.engine, watch=False, settings=self.settings, timing=self.timing)
         self.address, self.nodes = self.cluster.address, self.cluster.machines()
 
     def start(self):

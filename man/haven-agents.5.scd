@@ -192,6 +192,12 @@ The agent sets a promotion score to indicate whether an instance may be promoted
 cannot become the primary. When no instance is the primary, haven prefers to promote the instance with the highest promotion score. haven
 calls the agent's *notify* action on all nodes before and after it starts, promotes, demotes or stops an instance.
 
+Promotable agents set their promotion scores with the commands that are described under *PACEMAKER COMMANDS*.
+
+In *haven.conf*, give each node the same name as its host name, because some agents connect to the nodes by name.
+
+# PACEMAKER COMMANDS
+
 Pacemaker need not be installed. haven provides its own versions of the commands crm_master, crm_attribute, attrd_updater, crm_node, crm_mon
 and crm_resource in a private directory that only the agents use. Agents use these commands to set node attributes and promotion scores. A
 command that sets a value returns only after all reachable nodes have received the value. If one of these commands cannot determine the
@@ -199,7 +205,8 @@ value of an attribute, the command exits with status 124 (Pacemaker's status for
 is currently unknown" from "the attribute is not set". As in Pacemaker, the other nodes discard a node's transient attributes (*-l reboot*)
 when they lose contact with that node.
 
-In *haven.conf*, give each node the same name as its host name, because some agents connect to the nodes by name.
+These commands are available to every agent that havend runs. The variable HA_SBIN_DIR names their directory. The commands are not
+available to an agent that *haven check --validate-agents* or *haven agents --try* runs.
 
 # EXIT STATUS AND FAILURE HANDLING
 

@@ -105,8 +105,9 @@ not reset them when it exits. To keep persistent clients on a drained server unt
 # TABLE OWNERSHIP
 
 haven manages the virtual services that are named in its configuration. Every ten seconds, haven checks that the kernel still has these
-virtual services as configured. If another program has changed them, haven undoes the change and logs it. haven does not touch virtual
-services that are not in its configuration, unless the director has *sweep = yes*, which removes them.
+virtual services as configured. If another program has changed them, haven undoes the change and logs it. With *backend = nft*, the
+kernel notifies haven of such a change, for example of *nft flush ruleset*, and haven restores its table at once. haven does not
+touch virtual services that are not in its configuration, unless the director has *sweep = yes*, which removes them.
 
 When the group is stopped with *haven stop*, its virtual services are removed from the kernel on all nodes. Virtual services that do not
 belong to the group remain. A node also removes the group's virtual services from its kernel when you run *haven standby* for the node, or

@@ -57,7 +57,9 @@ and stopped in reverse order. There can be at most 64 groups, each with up to 32
 
 *failback* = *auto*|*manual*|*"after* _TIME_*"*
 	Whether the group returns to a preferred node that has recovered: immediately (*auto*), never automatically (*manual*), or after the node
-	has been healthy for _TIME_. Default: auto.
+	has been healthy for _TIME_. The failback to a node that fails repeatedly is delayed further. If that node has kept the group frozen (see
+	*freeze-timeout*), the failback resumes the services instead of starting them. A *process* is resumed only if it has *resumable = yes*.
+	Default: auto.
 
 *failover-delay* = _TIME_
 	Time to wait for an unreachable active node before the group fails over, counted from that node's last heartbeat. If the node returns
@@ -160,7 +162,8 @@ and stopped in reverse order. There can be at most 64 groups, each with up to 32
 
 *everywhere* = *yes*|*no*
 	With *yes*, the group runs on all nodes in its *nodes* list at the same time, except nodes that are in standby. The group then runs even
-	without quorum. It cannot contain a virtual IP or any other resource that must be active on only one node. Use this setting for services
+	without quorum. It cannot contain a virtual IP or any other resource that must be active on only one node; for an address on all nodes,
+	see *anycast* in *haven.conf*(5). Use this setting for services
 	that each node needs locally. You can also use it to keep a service running on the standby nodes, ready for the failover of another
 	group. For example, if the group _proxy_ runs everywhere, write *with = proxy* in the group that contains the virtual IP.
 

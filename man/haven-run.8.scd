@@ -38,7 +38,8 @@ With *--json*, they print the outcome as a JSON object; see *haven-scripts*(7).
 	apply to _COMMAND_. Limits that processes inherit, such as *LimitAS=* and *Nice=*, do apply.
 
 	_COMMAND_ receives the environment variables *HAVEN_GROUP* (the group name) and *HAVEN_EPOCH* (an identifier that changes whenever a node
-	takes over the group). The processes that haven starts for the group also receive *HAVEN_GROUP* and *HAVEN_EPOCH*. _COMMAND_ also
+	takes over the group). The processes that haven starts for the group also receive *HAVEN_GROUP* and, unless they have
+	*resumable = yes*, *HAVEN_EPOCH*. _COMMAND_ also
 	receives *HAVEN_TOKEN*, an integer that increases each time a node takes over the group. *HAVEN_TOKEN* is the value of *HAVEN_EPOCH*
 	converted to a single number.
 

@@ -160,7 +160,8 @@ never renamed, but new members might be added.
 
 ```
 { version, revision, cluster, self, leader, term, document, promise, timing, timing_pending,
-  speed:       { heartbeat_us, dead_us, held_us, chosen, least_us, could_us, without_us, cause, late_us, wall_us },
+  speed:       { heartbeat_us, dead_us, held_us, chosen, least_us, could_us, without_us, cause, late_us, wall_us,
+                 restart_least_us, restart_cause },
   quorum:      { held, code, arbiter, arbiter_code, strength, text, age_us, votes, needed, survives, stops },
   gate:        { state, text },
   unavailable: [{ name, text }],
@@ -169,6 +170,7 @@ never renamed, but new members might be added.
              links: [{ name, state, silent_us }] }],
   groups: [{ name, state, node, epoch, code, text, failed_on, failure, since_us, age_us,
              survives, failover_node, survives_text, survives_unverified,
+             freeze_configured, freeze_possible, freeze_text,
              eligibility: [{ node, code }],
              resources: [{ name, kind, state, text }],
              checks:    [{ name, state, text, age_us }],
@@ -254,6 +256,14 @@ never renamed, but new members might be added.
 	A semicolon-separated list of the requirements for the group's failover that haven cannot test in advance. For example, haven cannot
 	test whether a fence device with *confirm* = no works. The value of *survives* assumes that these requirements are met. The list is
 	empty if there are no such requirements, or if *failover_node* is empty. The document _problems.md_ lists the cases.
+
+*freeze_configured*, *freeze_possible*, *freeze_text*
+	*freeze_possible* is true if a short disturbance would freeze the group on its active node instead of restarting it. Otherwise
+	*freeze_text* gives the reason. *freeze_configured* is true if the group's own settings and resource types allow freezing.
+
+*restart_least_us*, *restart_cause*
+	With automatic tuning, the lower limit of the failure timeout that follows from the restart time of a group that cannot be frozen, and a
+	description of the cause. The values are 0 and empty if there is no such limit.
 
 *power*
 	*off* if the node was fenced or is confirmed to be off, *fencing* while it is being fenced, and empty otherwise.

@@ -576,7 +576,7 @@ The pause gives each node time to rewrite its data on the quorum disk with the n
 # QUORUM DISK
 
 *disk* *init* _DEVICE_ [*-c*|*--config* _FILE_] [*--nodes* _NUMBER_] [*--force*]
-	Formats _DEVICE_ as this cluster's quorum disk, which provides the tie-breaking vote (see *arbiter disk* in *haven.conf*(5)). _DEVICE_ is a
+	Formats _DEVICE_ as this cluster's quorum disk, which provides the tie-breaking vote (see *haven-arbiters*(5)). _DEVICE_ is a
 	block device that all nodes share, or a file on a shared file system. A file that does not exist is created. Run the command once, on one
 	node, while havend is stopped on all nodes, because formatting erases the quorum data that running nodes keep on the disk.
 

@@ -107,7 +107,7 @@ remove nodes, replace the cluster key, and change a node's heartbeat links, one 
 	100ms. The *wan* profile uses an interval of 500ms and a timeout of 5s.
 
 	With *auto*, the cluster tunes the heartbeat interval and the failure timeout automatically, starting from the configured values or
-	their defaults. The cluster keeps the failure timeout between 170ms (see *dead-least*) and 1s. Each node measures three delays: how late
+	their defaults. The cluster normally keeps the failure timeout between 170ms (see *dead-least*) and 1s. Each node measures three delays: how late
 	the messages from other nodes arrive on each link, how long the node itself waits for a CPU, and how late the replies from a witness
 	arrive. The node keeps these measurements for eight days.
 
@@ -117,6 +117,12 @@ remove nodes, replace the cluster key, and change a node's heartbeat links, one 
 	why the failure timeout cannot be lowered further, and *haven events* shows each change of the timeout. Automatic tuning never lowers
 	the failure timeout below 500ms if the configuration has a *disk*, *etcd* or *fence* arbiter, a *fence* or *watchdog* section, or a
 	database. Tuning pauses while a node is offline.
+
+	A group that cannot be frozen (see *freeze-timeout* in *haven-groups*(5)) is restarted after every disturbance that outlasts the failure
+	timeout. If stopping and starting such a group takes 2s or more, automatic tuning raises the failure timeout to at most half that time,
+	and at most 5s. If heartbeats are interrupted repeatedly, the timeout rises further to cover the interruptions, but never above the
+	group's restart time or 10s. *haven status* names the group. Restart times are ignored if *dead-least* is set, or if a node runs a
+	release that does not measure them.
 
 	The profile of a new cluster defaults to *auto*, provided that its configuration contains none of the timing settings *profile*,
 	*heartbeat*, *dead* and *warn*. If *auto* is in effect only by default, adding one of these settings to any node's file suspends
@@ -155,6 +161,8 @@ remove nodes, replace the cluster key, and change a node's heartbeat links, one 
 	0s must be at least 30ms. The value must be at least 500ms if the configuration has a *disk*, *etcd* or *fence* arbiter, a *fence* or
 	*watchdog* section, or a database. Shorter timeouts cause more traffic: 30ms requires more than 100 heartbeats per second, and 80ms
 	requires 50 per second, as many as with the *fast* profile.
+
+	A value other than 0s also keeps haven from raising the failure timeout for groups that restart slowly (see *profile*).
 
 	With *dead-least = 0s*, haven chooses the lower limit itself. The limit is normally 170ms, a timeout that requires only ten heartbeats per
 	second. With more than about 170 virtual IPs, haven raises the limit, up to 500ms. If haven-core (the havend process that manages the
@@ -212,12 +220,25 @@ remove nodes, replace the cluster key, and change a node's heartbeat links, one 
 	seconds. Without the packet filter, a node whose haven processes all hang might therefore answer on the virtual IP for up to 2 s after
 	its permission to use the address has expired. Default: try.
 
+*gate-exclude* = _LIST_
+	Interfaces that do not get the packet filter of *gate*, as names or shell patterns such as "tap\*". On kernels before Linux 6.6, the
+	filter occupies the ingress qdisc of each interface, so other programs cannot limit the bandwidth of that interface. Exclude such
+	interfaces. If haven hangs, a virtual IP stays reachable through an excluded interface until the kernel removes the address. A pattern
+	must not match lo. If an excluded interface has a virtual IP, *haven status* reports the filter as incomplete. At most 64 patterns.
+	Default: none.
+
 *ungated-wait* = _TIME_
 	Additional delay before a failover. Use it if a node's kernel might lack the packet filter that blocks a hung node's virtual IPs (see
 	*gate*). After an unresponsive node's permission to use virtual IPs has expired, the other nodes wait this long before taking over its
 	groups. The wait ensures that the unresponsive node has stopped answering on the virtual IPs. 0s disables the wait. To enable the wait,
 	use 2.5s: haven accepts no shorter wait, and a longer one is not needed. With *gate = require*, no wait is needed, and haven rejects any
 	*ungated-wait* other than 0s. Range: 0s to 1m. Default: 0s.
+
+*nonlocal-bind* = *yes*|*no*
+	Whether a service can bind to a virtual IP that is listed after the service in its group. With *yes*, haven enables the sysctl
+	net.ipv4.ip_nonlocal_bind (net.ipv6.ip_nonlocal_bind for IPv6) when such a group begins to start. haven restores the sysctl as soon as
+	it has added the virtual IP. During that time, every program on the node can bind to addresses that the node does not have. The setting
+	applies to *service*, *process*, *script* and *ocf* resources. With *no*, haven never changes the sysctl. Default: yes.
 
 ## node
 
@@ -240,6 +261,22 @@ share no cable and no switch are recommended. A node can have at most 8 links of
 	cable whose interfaces have no other address. A link-local address must be configured on exactly one interface of the node. A link with
 	link-local addresses carries only heartbeats. File mirroring, database replication and *haven invite* use the first address in the list.
 	At most 8 addresses. Default: none.
+
+	An address can be on an interface that belongs to a VRF (virtual routing and forwarding instance). haven finds the VRF and binds its
+	sockets to that VRF. The replication of PostgreSQL, MariaDB, DRBD and GlusterFS requires an address in the default VRF.
+
+*local-address* = _LIST_
+	The addresses that are configured on the node itself, if the node is behind one-to-one network address translation (1:1 NAT). *address*
+	then lists the public addresses at which the other nodes reach this node. Give one local address for each entry of *address*, in the same
+	order. For a link without NAT, repeat the entry of *address*. The node binds its heartbeats and all other traffic between the nodes to
+	the local addresses. The NAT must translate both directions and must not change port numbers. A *gluster* resource cannot be used behind
+	NAT. Default: the same as *address*.
+
+*interfaces* = _LIST_
+	The node's own names for network interfaces, as "_NAME_=_OWN-NAME_" pairs. With *interfaces = {"eth0=ens18"}*, this node uses ens18
+	wherever the configuration names eth0. The pairs apply to the *device* setting of *address* and *realserver*, to the *sync-interface* of
+	a *director*, and to *check interface* in a group or a node. A reload that changes the interface of a running resource restarts that
+	resource. At most 64 pairs. Default: none.
 
 *multicast* = _LIST_
 	The node's own IP addresses, one for each interface on which it sends multicast heartbeats (see *multicast-group*). As with the
@@ -280,111 +317,9 @@ An arbiter is the quorum tiebreaker of a cluster with an even number of nodes. T
 *majority*) prevent split brain, in which a group runs on both sides of a network partition. The weak arbiters (*ping* and *none*) cannot
 prevent split brain.
 
-## arbiter none
+## arbiter
 
-The cluster has no quorum tiebreaker. This is the default. A cluster with an odd number of nodes needs no arbiter, because the majority
-decides. In a two-node cluster, a node that receives no heartbeats on any link assumes that the other node has failed, and runs the groups
-itself. A network partition can therefore cause a group to run on both nodes.
-
-## arbiter majority
-
-Prevents split brain in a cluster of four or more nodes without a tiebreaker. Groups run only while more than half of the nodes can
-communicate, as in a cluster with an odd number of nodes. If exactly half of the nodes fail, or the network splits the cluster into equal
-halves, the groups stop on all nodes. A four-node cluster therefore tolerates the failure of one node; with *arbiter witness*, it would
-tolerate the failure of two nodes. *arbiter majority* has no settings.
-
-## arbiter ping
-
-A quorum tiebreaker for an even number of nodes. If a partition splits the cluster into two equal halves, the nodes that can ping the
-*target* addresses continue to run groups. This reduces the risk of split brain, but if both halves can reach the targets, both might run
-the same group.
-
-*target* = _LIST_
-	Addresses that answer ping while the network is healthy, such as the router's. Node addresses and virtual IPs are not allowed. At most 8
-	addresses. Required. Every node pings each target every 20 seconds. If a target does not answer, *haven health* reports a problem.
-
-## arbiter disk
-
-A quorum tiebreaker that prevents split brain, for an even number of nodes that share a disk. A small area of the disk, initialized once
-with *haven disk init*, provides the tie-breaking vote. If two nodes cannot communicate, at most one of them obtains this vote, so a group
-never runs on both. A failure of the disk does not affect the groups as long as the nodes can communicate with each other.
-
-The disk's tie-breaking vote is used only while a node is unreachable. To obtain the vote, the leader writes to the disk and then reads from
-it. With the default timing, the disk has 290 ms to complete both operations. If the disk takes longer, the nodes' lease (their time-limited
-permission to run groups) expires, and the groups stop until the disk responds. With any timing, the write and the read must finish within
-the duration of the lease minus 1.5 heartbeat intervals.
-
-To keep the tie-breaking vote, the leader repeatedly writes to the disk and reads from it. With the default timing, each such renewal of the
-vote may take up to 2.4 s. Renewing the vote may take longer than obtaining it, because the vote stays reserved for the leader for 5s by
-default (see *dead* below), which is longer than the cluster's failure timeout. *haven check* reports the time limits for obtaining and for
-renewing the vote, and *haven disk measure* reports the latency of the device. A separate process, _haven-disk_, reads the disk once per
-heartbeat interval, so a slow disk blocks no other haven process.
-
-Nodes can be added and removed while the cluster runs, as long as the arbiter's area on the disk has room for the new nodes; see
-*haven disk init --nodes*.
-
-*device* = _PATH_
-	Path of the shared block device. Use a name that does not change across reboots, such as _/dev/disk/by-id/..._. Instead of a block
-	device, you can give a file on a file system that all nodes mount and that supports direct I/O. Required.
-
-*dead* = _TIME_
-	How long the disk's tie-breaking vote stays reserved for the leader (the disk lease). The leader records the reservation on the disk, and
-	no other node can obtain the vote until it expires. With a longer reservation, the leader keeps the vote through a longer disk outage,
-	such as a path switch of multipath storage.
-
-	However, a longer reservation can slow the failover after a second node failure. Suppose that one node is already down, and the leader
-	is using the disk's vote. If the leader then fails too, the next leader cannot take over the groups until the reservation has expired.
-	When only one node fails, the failover still occurs within the cluster's failure timeout (the *dead* setting in the *cluster* section).
-
-	*dead* in *arbiter disk* must be at least as long as *dead* in the *cluster* section. With 0s, haven uses 5s or the cluster's failure
-	timeout, whichever is longer. This setting cannot be changed while the cluster runs. Range: 0s to 1h. Default: 0s.
-
-*link* = yes|no
-	Whether the disk also serves as a heartbeat link. With *yes*, the nodes stay in contact through the disk even when all networks between
-	them fail. Default: yes.
-
-## arbiter witness
-
-A quorum tiebreaker for an even number of nodes. The witness is a third machine that votes but runs none of the cluster's resources (see
-*WITNESS* in *havend*(8)). With a witness, no network failure can cause a group to run on two nodes at once. If only the witness fails, the
-groups keep running, and *haven status* warns that a further failure would stop them. A new cluster starts its groups only after a majority
-of its nodes have contacted each other. In a two-node cluster, both nodes must therefore be up for the first start.
-
-*address* = _LIST_
-	Addresses of the witness. All addresses must belong to the same witness machine; haven uses them as alternative network paths. At most 8
-	addresses. Required.
-
-*port* = _PORT_
-	UDP port of the witness. Range: 1 to 65535. Default: 6941.
-
-## arbiter etcd
-
-A quorum tiebreaker that prevents split brain with an even number of nodes, using an external etcd cluster (3.4 or later). The tie-breaking
-vote is stored in an etcd key. The key is updated by compare-and-swap, so a node can change the key only if the node has read the key's
-latest value. A separate unprivileged process, _haven-etcd_, communicates with etcd. While a node is down, the leader keeps the vote by
-rewriting the key, and each write makes etcd's storage grow. After 600 writes in a row, the leader therefore moves the vote to a second key,
-which it only has to read to keep the vote. The second key's name is the first key's name with _!_ appended.
-
-If haven's key is deleted from etcd, etcd cannot break a tie until haven has recreated the key. The leader can recreate the key only while
-more than half of the nodes are online. Restoring etcd from a backup brings back an outdated value of the key. haven notices this when a
-node reads an older value than it has read before. etcd then cannot break a tie until the leader has recreated the key. haven does not
-support etcd authentication (users and roles). An etcd cluster whose storage is full cannot grant a new vote, so enable automatic compaction
-(_--auto-compaction-retention_).
-
-*endpoint* = _LIST_
-	URLs of members of one etcd cluster, such as https://10.0.0.9:2379. haven tries the URLs one after another. Required.
-
-*key-prefix* = _TEXT_
-	Prefix of the etcd key that stores the vote. The full key name is this prefix followed by the cluster name. Default: /haven/.
-
-*ca* = _PATH_
-	With https, the file of CA certificates used to verify the etcd members. Default: the system's CA certificates.
-
-*cert* = _PATH_
-	This node's client certificate, if etcd requires one. Default: none.
-
-*cert-key* = _PATH_
-	Private key of the client certificate. Default: none.
+See *haven-arbiters*(5) for the arbiters *none*, *majority*, *ping*, *disk*, *witness* and *etcd*.
 
 # FENCING
 
@@ -429,8 +364,20 @@ address as their gateway, and it moves with the group. A link-local virtual IP r
 address for each interface.
 
 *device* = _INTERFACE_
-	Network interface on which to configure the address, given by its name or an alternative name (altname in *ip address*). Default: the
-	interface that has an address in the same network.
+	Network interface on which to configure the address, given by its name or an alternative name (altname in *ip address*). If the
+	name differs between the nodes, use the *interfaces* setting of the nodes. Default: the interface that has an address in the same
+	network. If no interface is in that network and the prefix length is /32 (/128 for IPv6), the default is the interface of the default
+	route.
+
+*mac* = _MAC-ADDRESS_
+	A virtual MAC address that moves with the virtual IP, such as 02:00:00:00:01:01. The other hosts then need not update their ARP or
+	neighbor caches after a failover. haven creates a macvlan interface on *device* and adds the virtual IP to that interface. The addresses
+	of one group can share a MAC address. Different groups require different MAC addresses, unless *device* names different interfaces.
+
+	The setting requires the packet filter of *gate*, which blocks the MAC address on a node without a lease. A node that cannot load the
+	filter or create the macvlan interface is not eligible for the group. For an IPv4 address, haven sets the sysctls arp_ignore to 1 and
+	arp_announce to 2 on *device*, and does not restore them. If *announce-interval* is 0s, haven announces the address every 30 seconds, so
+	that switches remember the MAC address. The setting cannot be combined with *label*. Default: the MAC address of the node's interface.
 
 *verify* = _LIST_
 	Other hosts on the same network, such as the router. After the virtual IP has moved, haven probes these hosts to verify that they send
@@ -477,6 +424,88 @@ address for each interface.
 	the kernel uses this table first for packets whose source is the virtual IP. Replies from the virtual IP can therefore use the router of
 	the virtual IP's network, while all other traffic uses the node's default route. If *route* is not set, you must add routes to the table
 	yourself. Range: 1 to 2147483647, except 253 to 255. Default: the main table.
+
+*provider* = *none*|*hetzner-floating*|*hetzner-alias*|*aws-private*|*aws-elastic*|*aws-route*|*openstack-floating*|*script*
+	The cloud API through which the active node assigns the virtual IP to itself; see *haven-cloud*(7). With a provider, haven does not use
+	ARP or neighbor discovery for the address, so *verify*, *announce-interval* and *mac* are not allowed, and neither is *bgp*. An address with
+	the prefix length /32 or /128 requires *device*. Changing the provider restarts the address. The other provider settings change without
+	a restart. Default: *none*.
+
+*provider-credentials* = _PATH_
+	File with the credentials for the API, in the format that *haven-cloud*(7) describes. The file must have the mode 0600. Hetzner Cloud
+	and OpenStack require this setting. Default: none; in AWS, the IAM role of the instance.
+
+*provider-url* = _URL_
+	URL of the API. OpenStack requires this setting, which must name the identity service (OS_AUTH_URL).
+	Default: https://api.hetzner.cloud/v1 for Hetzner Cloud, and the EC2 endpoint of the region for AWS.
+
+*provider-metadata-url* = _URL_
+	URL of the metadata service, from which a node in Hetzner Cloud or AWS learns its own identity.
+	Default: http://169.254.169.254/hetzner/v1/metadata for Hetzner Cloud, and http://169.254.169.254/latest for AWS.
+
+*provider-region* = _NAME_
+	Region of the nodes in AWS or OpenStack. Default: in AWS, the region in the metadata; in OpenStack, the only region of the catalog.
+
+*provider-ca* = _PATH_
+	PEM file with the certificate authorities that verify the API's TLS certificate. Default: the system's trust store.
+
+*provider-route-tables* = _LIST_
+	IDs of the AWS route tables whose route for the virtual IP must point to the active node. *provider = aws-route* requires this setting.
+	At most 8 tables. Default: none.
+
+*provider-command* = _COMMAND_
+	The program that reads and changes the assignment, and its leading arguments. *provider = script* requires this setting. Default: none.
+
+*provider-interval* = _TIME_
+	Interval at which the active node verifies that the provider still routes the virtual IP to it. Every node tests its access to the API
+	at twice this interval. haven uses a longer interval if the provider's rate limit requires it. Range: 1s to 1h. Default: 15s.
+
+*provider-timeout* = _TIME_
+	Time that the provider may take to assign the virtual IP. After this time, the group moves to another node if one is healthy. Otherwise
+	the node keeps trying. Range: 5s to 1h. Default: 2m.
+
+*bgp* = *no*|*bird*|*frr*
+	Routing daemon that announces the virtual IP by BGP, for a network in which ARP cannot move an address. The prefix length must be /32 or
+	/128. haven adds the address to the loopback interface, so the settings *device*, *verify*, *broadcast*, *announce-interval*, *route* and
+	*table* do not apply. Default: no.
+
+	haven does not configure the daemon. haven marks the address in the kernel with a metric, which is lower after each move of the group.
+	Configure the daemon to export the marked addresses, with the metric as the MED (multi-exit discriminator). For BIRD, the mark is a route in
+	the main table that has protocol 94 and the address as its source. Import it with *learn* and *preference 200* if *krt_source = 94 &&
+	krt_prefsrc = net.ip*, and export it with *bgp_med = krt_metric*. For FRR, the mark is the metric of the address itself. Redistribute its
+	connected route, unless the metric is 1000001. The file docs/bgp.md in haven's source has complete configurations.
+
+	A node is eligible for the group only while its daemon has an established session for the address family. If the daemon cannot be queried,
+	or does not export the route within 5 seconds, the node runs the group only if no other node can. *haven status* shows whether the daemon
+	announces the address.
+
+*bgp-socket* = _PATH_
+	Control socket of the routing daemon, through which haven queries the sessions and announcements. Default: _/run/bird/bird.ctl_ for BIRD,
+	and _/run/frr/bgpd.vty_ for FRR.
+
+*bgp-sessions* = _LIST_
+	BGP sessions through which clients reach the address. haven ignores all other sessions. Use this setting if the daemon also has sessions
+	for other purposes, or more than 64 sessions. Name a session by its protocol name in BIRD, or by the neighbor's address or interface in
+	FRR. Each node ignores the names that its daemon does not have. At most 255 characters in total. Default: all sessions.
+
+## anycast
+
+An *anycast* _ADDRESS_ section defines an IPv4 or IPv6 address that all nodes of a group serve at the same time. The group must have
+*everywhere = yes*. Each node adds the address to its loopback interface. The node announces the address by BGP once all health checks of the
+group have passed there, and withdraws it while one of them is down. All nodes use the MED 100, so that a router can spread the traffic over
+them.
+
+If haven hangs or is killed, the address expires within 10 seconds and is withdrawn. For that reason, *haven detach* is refused on the nodes of
+the group. A node without a BGP session keeps running the group, and reports a problem.
+
+*bgp* = *bird*|*frr*
+	Routing daemon that announces the address. Configure the daemon as described for the *bgp* setting of an *address*. Required.
+
+*bgp-socket* = _PATH_
+	As in an *address* section. Default: _/run/bird/bird.ctl_ for BIRD, and _/run/frr/bgpd.vty_ for FRR.
+
+*bgp-sessions* = _LIST_
+	As in an *address* section. Default: all sessions.
 
 ## service
 
@@ -527,6 +556,11 @@ _NAME_ must differ from the names of the *script* and *ocf* resources in the sam
 
 *ready-after* = _TIME_
 	The program is considered started once it has run for this long. Range: 0s to 1h. Default: 100ms.
+
+*resumable* = *yes*|*no*
+	With *yes*, a failback after a pause or a network outage resumes the frozen program instead of restarting it, so clients see no second
+	outage. The program then continues although another node has run the group in the meantime. Such a program does not receive
+	*HAVEN_EPOCH*, because the value would be outdated. The guide _disturbances.md_ has the details. Default: no.
 
 *warm* = *yes*|*no*
 	With *yes*, a switchover can start the program on the new node before the program has stopped on the old node. Default: no.
@@ -632,5 +666,6 @@ _/etc/haven/haven.conf_, _/etc/haven/key_
 
 # SEE ALSO
 
-*haven-agents*(5), *haven-alerts*(7), *haven*(8), *havend*(8), *haven-checks*(7), *haven-databases*(5), *haven-director*(5),
-*haven-fencing*(5), *haven-filesystem*(5), *haven-groups*(5), *haven-mirror*(5), *haven-postgresql*(5), *haven-protocol-checks*(7)
+*haven-agents*(5), *haven-alerts*(7), *haven-arbiters*(5), *haven*(8), *havend*(8), *haven-checks*(7), *haven-cloud*(7), *haven-databases*(5),
+*haven-director*(5), *haven-fencing*(5), *haven-filesystem*(5), *haven-groups*(5), *haven-mirror*(5), *haven-postgresql*(5),
+*haven-protocol-checks*(7)

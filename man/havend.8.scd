@@ -42,6 +42,9 @@ configuration needs it. The main helpers are listed below; all of them except *h
 	Communicate with the quorum tiebreaker: haven-disk accesses the shared disk of *arbiter disk*, and haven-etcd connects to the servers of
 	*arbiter etcd*.
 
+*haven-cloud*
+	Calls the API of a cloud provider for the virtual IPs that have the setting *provider*; see *haven-cloud*(7).
+
 *haven-pill*
 	Reads the shared disk and resets this node if another node has written a reset request (a poison pill) for it. See *haven-fencing*(5).
 
@@ -83,7 +86,7 @@ havend's shared memory until havend starts again. These three programs run as ro
 # WITNESS
 
 *havend --witness* runs a quorum tiebreaker, which provides the deciding vote for clusters with an even number of nodes (see
-*arbiter witness* in *haven.conf*(5)). Run the witness on a machine that is not a node of any cluster that it serves. The machine should not
+*haven-arbiters*(5)). Run the witness on a machine that is not a node of any cluster that it serves. The machine should not
 share a point of failure, such as a power supply, with the nodes. A witness runs no resources and never becomes the leader. It drops root
 privileges after it has read the keys and bound its sockets. One witness can serve up to 256 clusters.
 
@@ -152,8 +155,12 @@ The _lease filter_ is an eBPF packet filter that haven loads into the kernel. It
 *VIP filter*. If all havend processes hang and cannot remove the virtual IPs, the packet filter blocks these addresses and so prevents split
 brain. The filter consists of two eBPF programs on every interface, one for incoming and one for outgoing packets. When the node's
 permission to use its virtual IPs has expired, the filter drops all packets to and from these addresses. It also drops ARP and neighbor
-discovery requests and replies for them. *tc filter show dev* _DEVICE_ *ingress* lists the eBPF program for incoming packets under the name
-_haven_gate_in_. The same command with *egress* instead of *ingress* shows the outgoing program as _haven_gate_out_.
+discovery requests and replies for them. The programs are named _haven_gate_in_ and _haven_gate_out_.
+
+On Linux 6.6 and later, haven attaches the programs through TCX, which leaves the traffic control settings of the interfaces to other
+software. *bpftool net* (version 7.3 or later) lists the programs. On older kernels, or without CAP_SYS_ADMIN, haven attaches the programs
+to a clsact qdisc. *tc filter show dev* _DEVICE_ *ingress* then lists the program for incoming packets. See *gate-exclude* in
+*haven.conf*(5) if that qdisc conflicts with other software.
 
 The filter has these requirements:
 
@@ -316,6 +323,10 @@ _/run/haven/unconfirmed.conf_
 	The previous configuration, saved by *haven reload --confirm*. The file also records the time at which haven restores that configuration
 	unless you run *haven confirm*. The previous configuration is restored even if haven-core crashes and is restarted in the meantime.
 	haven does not restore the previous configuration if you first reload again, edit the configuration file, or stop and start havend.
+
+_/run/haven/restart-times_
+	The measured start and stop times of slow groups, from which automatic tuning derives the failure timeout. The file preserves these times
+	across *haven restart*.
 
 _/run/haven/web.logins_
 	The login sessions of the dashboard (see *haven-web*(5)). Only root can read this file.

@@ -15,3 +15,5 @@ install_data('completion/haven.bash', rename: 'haven',
              install_dir: get_option('datadir') / 'bash-completion' / 'completions')
 zsh = get_option('zsh-completions')
 install_data('completion/_haven', install_dir: zsh == '' ? get_option('datadir') / 'zsh' / 'site-functions' : zsh)
+install_data('firewalld/haven.xml', 'firewalld/haven-mirror.xml', 'firewalld/haven-web.xml', 'firewalld/haven-witness.xml',
+             install_dir: get_option('prefix') / 'lib/firewalld/services')

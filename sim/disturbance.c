@@ -9,7 +9,8 @@ static void set_network(struct world *w, enum disturbance kind, uint8_t node, bo
 
         if (kind == DISTURB_BLACKOUT || kind == DISTURB_CABLES) {
                 world_isolate(w, node, down);
-                if (arbiter == &arbiter_witness || arbiter == &arbiter_etcd)
+                world_hide(w, node, down);
+                if (arbiter == &arbiter_witness || arbiter == &arbiter_etcd || arbiter == &arbiter_ping)
                         world_arbiter_cut(w, node, down);
         }
         for (uint8_t g = 0; (kind == DISTURB_CARRIER || kind == DISTURB_CABLES) && g < w->config.groups; g++)

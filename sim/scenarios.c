@@ -89,13 +89,14 @@ uint8_t stage_other(const struct stage *s, uint8_t node)
 /* --- Running scenarios --- */
 
 static const struct scenario *const books[] = {
-        scenarios_rules,     scenarios_strong,      scenarios_pair,      scenarios_operate,
-        scenarios_fence,     scenarios_witness,     scenarios_members,   scenarios_disk,
-        scenarios_many,      scenarios_moves,       scenarios_owner,     scenarios_leases,
-        scenarios_documents, scenarios_arbiter,     scenarios_etcd,      scenarios_not_yet,
-        scenarios_memory,    scenarios_late,        scenarios_copies,    scenarios_replaced,
-        scenarios_pace,      scenarios_locks,       scenarios_replicas,  scenarios_dependents,
-        scenarios_detach,    scenarios_maintenance, scenarios_migration, scenarios_freeze};
+        scenarios_rules,      scenarios_strong,       scenarios_pair,        scenarios_operate,
+        scenarios_fence,      scenarios_witness,      scenarios_members,     scenarios_disk,
+        scenarios_many,       scenarios_moves,        scenarios_owner,       scenarios_leases,
+        scenarios_documents,  scenarios_arbiter,      scenarios_etcd,        scenarios_not_yet,
+        scenarios_memory,     scenarios_late,         scenarios_copies,      scenarios_replaced,
+        scenarios_pace,       scenarios_restart_cost, scenarios_locks,       scenarios_replicas,
+        scenarios_dependents, scenarios_detach,       scenarios_maintenance, scenarios_migration,
+        scenarios_freeze};
 
 static struct world_config quiet_network(const struct scenario *what, uint64_t seed, FILE *trace)
 {

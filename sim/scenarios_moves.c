@@ -281,7 +281,25 @@ static void a_penalty_comes_and_goes(struct stage *s)
         expect_holder(s, 0, home);
 }
 
+/* The preferred node returns while its successor waits for a cloud provider. */
+static void failback_waits_for_a_remote_start(struct stage *s)
+{
+        world_trouble(s->w, 1, (struct trouble){.start_more = span_s(20)});
+        world_power_off(s->w, 0);
+        stage_run(s, span_s(3));
+        world_power_on(s->w, 0);
+        struct epoch before = world_epoch(s->w, 0, 0);
+        stage_run(s, span_s(15));
+        expect(s, epoch_equal(world_epoch(s->w, 0, 0), before), "the failback began during the start");
+        stage_run(s, span_s(10));
+        expect_holder(s, 0, 0);
+}
+
 const struct scenario scenarios_moves[] = {
+        {"failback-waits-for-a-remote-start",
+         "a failback does not interrupt a start that has sent requests to a cloud provider",
+         {.nodes = 3, .remote_start = true},
+         failback_waits_for_a_remote_start},
         {"waits-for-nobody-but-itself",
          "who waits for itself to let go holds nothing, nor gets ready",
          {.nodes = 3, .words = WORDS_WITH | WORDS_AFTER},

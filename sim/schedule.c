@@ -125,6 +125,8 @@ static struct world_config make_config(const struct schedule_options *o, uint64_
         if (o->freeze) {
                 c.freeze_timeout = span_s(kind / 61 % 4 ? 45 : 2);
                 c.start_min = span_ms(kind / 67 % 2 ? 1500 : 0);
+                c.uses_epoch = kind / 71 % 4 == 0;
+                c.first_file = c.copies && kind / 73 % 2; /* group0 does not fail back */
         }
         c.locks = kind / 41 % 4 == 0;
         if (c.copies) /* a capacity or `apart` could bar the only up-to-date node */
@@ -454,7 +456,7 @@ static void nothing_moves(struct schedule *s)
         }
 }
 
-static span takeover_bound(const struct schedule *s)
+span schedule_takeover_bound(const struct schedule *s)
 {
         uint8_t leader = world_leader(s->w);
         bool chosen = s->c.pace.us && leader != NODE_NONE;
@@ -480,9 +482,9 @@ static int64_t takeover(struct schedule *s, uint8_t group)
         world_power_off(s->w, owner);
         world_run(s->w, span_s(4));
         int64_t took = world_unheld(s->w, group).us;
-        if (took > takeover_bound(s).us)
+        if (took > schedule_takeover_bound(s).us)
                 found(s, VIOLATION_NO_OWNER, "group%u was taken over only after %.1f ms, more than %.1f",
-                      group, (double)took / 1000, (double)takeover_bound(s).us / 1000);
+                      group, (double)took / 1000, (double)schedule_takeover_bound(s).us / 1000);
         for (uint8_t g = 0; g < owned_groups(s); g++)
                 if (world_moves(s->w, g) > 1)
                         found(s, VIOLATION_MOVED, "group%u moved %u times for one death", g,
@@ -631,6 +633,8 @@ struct schedule_result schedule_run(const struct schedule_options *o, uint64_t s
                 schedule_jitter_config(o, &s.c);
         s.members = s.c.nodes >= 3 && s.c.arbiter != &arbiter_fence && seed / 3 % 2;
         s.w = world_new(&s.c);
+        if (o->freeze)
+                schedule_check_bound(&s);
         world_settle(s.w, span_s(20));
         if (o->quiet) {
                 world_run(s.w, span_s(3600));

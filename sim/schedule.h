@@ -4,6 +4,7 @@
  *
  * A schedule has these phases:
  *
+ *  0. With `freeze`, one disturbance hits the healthy cluster, and its cost is checked (schedule_bound.c).
  *  1. Many faults occur together. Throughout, no group may have two owners (I1), no term may have two leaders
  *     (I3), and no node may send too many messages.
  *  2. The surviving nodes must recover alone, and then all nodes must recover after a repair (I2).

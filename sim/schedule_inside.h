@@ -30,6 +30,11 @@ void schedule_fault(struct schedule *s);
 void schedule_order(struct schedule *s, uint8_t by, enum order_kind kind, uint8_t group, uint8_t node,
                     span lasts);
 
+/* Returns the longest time from a power failure until another node begins to start the group. */
+span schedule_takeover_bound(const struct schedule *s);
+
+/* Checks in a new cluster that a disturbance of any length costs no more than docs/disturbances.md promises. */
+void schedule_check_bound(struct schedule *s);
 /* Injects one random short disturbance (disturbance.h). */
 void schedule_disturb(struct schedule *s);
 /* Checks in a healthy cluster that a random disturbance costs at most its length plus DISTURBANCE_EXTRA. */

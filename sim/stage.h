@@ -26,9 +26,9 @@ extern const struct scenario scenarios_rules[], scenarios_strong[], scenarios_pa
         scenarios_fence[], scenarios_witness[], scenarios_members[], scenarios_disk[], scenarios_many[],
         scenarios_moves[], scenarios_owner[], scenarios_leases[], scenarios_documents[], scenarios_arbiter[],
         scenarios_etcd[], scenarios_not_yet[], scenarios_memory[], scenarios_late[], scenarios_pace[],
-        scenarios_copies[], scenarios_replaced[], scenarios_replicas[], scenarios_locks[],
-        scenarios_dependents[], scenarios_detach[], scenarios_maintenance[], scenarios_migration[],
-        scenarios_freeze[];
+        scenarios_restart_cost[], scenarios_copies[], scenarios_replaced[], scenarios_replicas[],
+        scenarios_locks[], scenarios_dependents[], scenarios_detach[], scenarios_maintenance[],
+        scenarios_migration[], scenarios_freeze[];
 
 /* Records a failure unless `ok` is true. Only the first failure is reported, and the scenario continues. */
 void expect(struct stage *s, bool ok, const char *format, ...) __attribute__((format(printf, 3, 4)));

@@ -145,8 +145,11 @@ static void on_group(struct world *w, struct machine *m, const struct happening 
         if (h->result == CLUSTER_EV_STARTED && held->starting && !held->stopping &&
             epoch_compare(h->epoch, w->served[h->group]) > 0)
                 w->served[h->group] = h->epoch;
+        if (h->result == CLUSTER_EV_STARTED)
+                w->servers[h->group] |= 1ULL << h->node;
         held->frozen = h->result == CLUSTER_EV_FROZEN && h->yes;
-        if (h->result == CLUSTER_EV_STOPPED || h->result == CLUSTER_EV_START_FAILED || held->frozen)
+        if (h->result == CLUSTER_EV_STOPPED || h->result == CLUSTER_EV_START_FAILED || held->frozen ||
+            h->result == CLUSTER_EV_RELEASED)
                 machine_set_exclusive(w, m, h->group, false);
         if (guest_is(w, h->group) &&
             (h->result == CLUSTER_EV_STOPPED || h->result == CLUSTER_EV_START_FAILED))
@@ -156,7 +159,7 @@ static void on_group(struct world *w, struct machine *m, const struct happening 
                 engine_leave(w, m, h->group);
                 engine_stopped(w, m, h->group);
         }
-        if (h->result != CLUSTER_EV_MIGRATED)
+        if (h->result != CLUSTER_EV_MIGRATED && h->result != CLUSTER_EV_RELEASED)
                 held->starting = held->stopping = false;
         if (h->group >= machine_settings(w, m)->group_count && h->group != WORLD_LOCK)
                 return;
@@ -175,6 +178,7 @@ static void on_resume(struct world *w, struct machine *m, const struct happening
 {
         if (h->life != m->life || !m->paused)
                 return;
+        world_account(w, w->now);
         world_note_apart(w);
         machine_wakes(w, m, w->now);
         machine_step(w, m, &(struct cluster_event){.kind = CLUSTER_EV_TIME});

@@ -43,8 +43,9 @@ struct world_config {
         /* The timing is tuned only because the configuration sets none. A node with the older release then
          * uses the default timing instead. */
         bool pace_unasked;
-        bool buffers;              /* packets for a paused core are queued; false: they are lost */
-        span arbiter_dead;         /* the disk arbiter's own, longer failure timeout; 0: none */
+        bool pace_restarts; /* restart times may raise the tuned timeout; false: as with `dead-least` */
+        bool buffers;       /* packets for a paused core are queued; false: they are lost */
+        span arbiter_dead;  /* the disk arbiter's own, longer failure timeout; 0: none */
         span delay_min, delay_max; /* network delay of a packet */
         double loss;               /* probability that a link loses a packet, 0 to 1 */
         double duplicate;
@@ -55,6 +56,8 @@ struct world_config {
         double start_fails;
         span start_min; /* added to each start, but not to the resumption of a frozen group */
         span freeze_timeout, failover_delay; /* the settings of all groups with a single owner */
+        bool uses_epoch;                     /* the groups have a process that gets HAVEN_EPOCH */
+        bool remote_start;                   /* a cloud provider moves the addresses of the groups */
         double drift;                        /* maximum drift of a node's clock, normally 0.01 */
         double clock[WORLD_NODES];           /* drift of each node's clock, -0.01 to 0.01; 0: random */
         bool data;                           /* the groups have exclusive data */
@@ -129,6 +132,8 @@ bool world_keeps_company(const struct world *w);
 
 /* Turns off random packet loss, duplication, long delays and random start failures. */
 void world_calm(struct world *w);
+/* Undoes world_calm(), using the values in `config`. */
+void world_uncalm(struct world *w, const struct world_config *config);
 
 /* --- Network faults --- */
 void world_cut(struct world *w, uint8_t from, uint8_t to, uint8_t link, bool cut); /* in one direction */
@@ -137,6 +142,8 @@ void world_cut_pair(struct world *w, uint8_t a, uint8_t b, bool cut); /* both di
 void world_isolate(struct world *w, uint8_t node, bool cut);
 /* Sets the additional delay of all future packets from `from` to `to`. */
 void world_delay(struct world *w, uint8_t from, uint8_t to, span more);
+/* Sets whether clients cannot reach the node. This affects only world_unserved(). */
+void world_hide(struct world *w, uint8_t node, bool hidden);
 void world_replay(struct world *w); /* delivers some old packets again */
 void world_stop_flapping(struct world *w);
 /* Isolates and reconnects the node `times` times. Each phase lasts for `each`. */
@@ -295,6 +302,12 @@ uint32_t world_group_id(uint8_t group);
 struct epoch world_epoch(const struct world *w, uint8_t node, uint8_t group);
 span world_unheld(const struct world *w, uint8_t group);   /* total time without a holder */
 span world_unserved(const struct world *w, uint8_t group); /* total time in which no holder served clients */
+/* Returns the total length of the noticeable gaps between acknowledged writes. Requires replicated data. */
+span world_unwritten(const struct world *w, uint8_t group);
+/* Returns when the node last started the group without resuming it. */
+span world_started_at(const struct world *w, uint8_t node, uint8_t group);
+uint64_t world_servers(const struct world *w, uint8_t group); /* the nodes that have finished a start */
+uint32_t world_fencings(const struct world *w);               /* attempts to power a node off */
 bool world_is_frozen(const struct world *w, uint8_t node, uint8_t group);
 span world_gate_closed(const struct world *w, uint8_t group); /* total time that a holder had no lease */
 span world_both_held(const struct world *w, uint8_t group);   /* total time with several holders */

@@ -147,6 +147,13 @@ static void ping_happens(struct world *w, void *self, struct happening *h)
                 answer(w, h->node, *(const bool *)h->data);
 }
 
+static void ping_cut(void *self, uint8_t node, bool cut)
+{
+        struct ping *p = self;
+
+        p->lost[node] = cut;
+}
+
 static void ping_fault(struct world *w, void *self)
 {
         struct ping *p = self;
@@ -172,4 +179,5 @@ const struct arbiter_model arbiter_ping = {
         .happens = ping_happens,
         .fault = ping_fault,
         .mend = ping_mend,
+        .cut = ping_cut,
 };

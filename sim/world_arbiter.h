@@ -50,9 +50,10 @@ struct arbiter_model {
         void (*fault)(struct world *w, void *self);
         void (*mend)(struct world *w, void *self);
 
-        /* For strong arbiters only. cut() cuts or restores a node's connection to the arbiter. kept() returns
-         * the newest version of the replicated state that the arbiter stores. */
+        /* Cuts or restores a node's connection to the arbiter. NULL if there is no such connection. */
         void (*cut)(void *self, uint8_t node, bool cut);
+        /* For strong arbiters only. Returns the newest version of the replicated state that the arbiter
+         * stores. */
         struct version (*kept)(const struct world *w, const void *self);
         /* Backs up, restores or deletes the arbiter's persistent state. NULL for the disk arbiter, whose
          * state consists of the nodes' own records. */

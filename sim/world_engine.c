@@ -204,6 +204,7 @@ static void acknowledge(struct world *w, struct engine *e, uint32_t at)
         struct place write = {e->data.place.line, at};
 
         e->acknowledged = at;
+        world_note_write(w, all->group);
         replicas_check_write(w, e->node, e->waits);
         if (all->any && history_has(&all->history, all->truth, write))
                 return;

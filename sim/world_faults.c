@@ -68,6 +68,7 @@ void world_pause_core(struct world *w, uint8_t node, span length)
 
         if (!m->core_up || m->paused)
                 return;
+        world_account(w, w->now);
         m->paused = true;
         world_happen(w, length, (struct happening){.kind = HAPPEN_RESUME, .node = node, .life = m->life});
 }
@@ -191,6 +192,7 @@ void world_unfit(struct world *w, uint8_t node, uint8_t group, bool unfit)
 
 void world_unable(struct world *w, uint8_t node, uint8_t group, bool unable)
 {
+        world_account(w, w->now);
         w->machine[node].unable[group] = unable;
         machine_tell_fit(w, &w->machine[node], group);
 }

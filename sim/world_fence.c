@@ -25,6 +25,7 @@ void machine_fence(struct world *w, struct machine *m, uint8_t target)
         span told = span_add(off, world_random_span(w, span_ms(1), span_ms(FENCE_MAX_MS)));
         bool fails = world_chance(w, w->config.fence_fails);
 
+        w->fencings++;
         /* A device that reports a failure may have cut the power anyway. */
         if (!fails || world_random(w, 2))
                 fence_happens(w, off, m, target, POWER_CUT);

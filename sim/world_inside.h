@@ -91,9 +91,10 @@ struct held {
         bool releasing; /* the core has begun to release the group, and has marked that in shared memory */
         bool orphan;    /* left by a havend that died, and unknown to any supervisor */
         struct epoch epoch;
-        int64_t started; /* true time of the last start that was not a resumption */
-        uint64_t job;    /* ID of the newest action; results of older ones are dropped */
-        instant gate;    /* when the eBPF lease filter blocks the address, even if haven hangs */
+        struct epoch first_epoch; /* the epoch of the last start that was not a resumption */
+        int64_t started;          /* true time of the last start that was not a resumption */
+        uint64_t job;             /* ID of the newest action; results of older ones are dropped */
+        instant gate;             /* when the eBPF lease filter blocks the address, even if haven hangs */
 };
 
 /* The state of the migrating guest (world_migration.h) on one machine. */
@@ -113,6 +114,7 @@ struct hearing {
 };
 
 struct machine {
+        bool hidden; /* clients cannot reach the machine */
         /* The event loop reads the first fields before every event, so they are kept together. */
         bool powered, core_up, paused, supervisor_paused;
         int64_t due; /* true time of the next CLUSTER_EV_TIME */
@@ -205,6 +207,9 @@ struct world {
         int64_t both_since[WORLD_GROUPS], both_longest;
         uint32_t starts[HELD_MAX];
         int64_t unserved[WORLD_GROUPS];
+        int64_t unwritten[WORLD_GROUPS], written_at[WORLD_GROUPS];
+        uint64_t servers[HELD_MAX];
+        uint32_t fencings;
         struct epoch served[HELD_MAX]; /* the highest epoch whose start has finished */
         int64_t started[HELD_MAX];     /* when each group was last started or restarted */
         int64_t gone[HELD_MAX];        /* when each group last lost a holder */
@@ -322,6 +327,8 @@ void world_note_apart(struct world *w);
 void world_check_step(struct world *w, struct machine *m);
 /* Checks the start order of the groups. Must be called before group `g` is started. */
 void world_check_order(struct world *w, const struct machine *m, uint8_t g);
-/* Checks that no other node has served the frozen group that `m` is about to resume (rule 42). */
-void world_check_resume(struct world *w, const struct machine *m, uint8_t g);
+/* Checks that `m` may resume the frozen group under `epoch` (rules 42 and 43). */
+void world_check_resume(struct world *w, const struct machine *m, uint8_t g, struct epoch epoch);
+/* Records that a write of the group was acknowledged. */
+void world_note_write(struct world *w, uint8_t g);
 void machine_set_exclusive(struct world *w, struct machine *m, uint8_t g, bool held);

@@ -40,7 +40,9 @@ static void make_group(const struct world_config *c, uint32_t file, uint8_t g, s
         group->data = c->data && !group->everywhere;
         group->copies = g < c->copies;
         group->freeze_timeout = group->data || group->everywhere ? SPAN_ZERO : c->freeze_timeout;
+        group->uses_epoch = c->uses_epoch;
         group->failover_delay = c->failover_delay;
+        group->remote_start = c->remote_start;
         if (group->copies && !(file & FILE_PLAIN)) {
                 group->asynchronous = c->asynchronous;
                 group->never_promoted = c->never_promoted | c->asynchronous;
@@ -90,6 +92,7 @@ static void settings_of_first_release(const struct world *w, struct cluster_sett
         struct cluster_group *unknown = &s->group[0];
 
         s->feature_level = 1;
+        s->pace_least_is_set = true; /* That release ignores restart times. */
         if (s->pace_unasked) {
                 s->pace_unasked = false;
                 s->pace_round = SPAN_ZERO;
@@ -116,6 +119,7 @@ static void make_settings(const struct world *w, const struct machine *m, struct
                 .timing = world_file_timing(c, m->file),
                 .pace_round = c->pace,
                 .pace_least = c->pace_least,
+                .pace_least_is_set = !c->pace_restarts,
                 .pace_unasked = c->pace_unasked,
                 .warn = span_us(c->dead.us * 6 / 10),
                 .start_wait = span_s(2),
@@ -196,6 +200,8 @@ void machine_step(struct world *w, struct machine *m, struct cluster_event *ev)
         ev->now = machine_clock(w, m);
         w->steps++;
         cluster_step(m->brain, ev, &w->todo);
+        if (w->config.pace_restarts) /* Restart times can raise the tuned timeout. */
+                w->dead_most = span_max(w->dead_most, cluster_document(m->brain)->timing.dead);
         if (ev->kind != CLUSTER_EV_COPY)
                 do_todo(w, m);
 }
@@ -244,6 +250,7 @@ static void speak(struct world *w, struct machine *m, uint64_t to_mask)
                         w->message.copy_count = 0;
                         w->message.lock[0] = '\0';
                         w->message.pace.repeats = false;
+                        w->message.restart = (struct restart_report){0};
                 }
                 if (w->machine[to].older && w->message.has_document)
                         w->message.document.timing.heartbeat =
@@ -348,15 +355,16 @@ static void start_group(struct world *w, struct machine *m, const struct cluster
                 return;
         }
         world_check_order(w, m, a->group);
+        h->first_epoch = h->frozen ? h->first_epoch : a->epoch;
         if (h->frozen)
-                world_check_resume(w, m, a->group);
+                world_check_resume(w, m, a->group, a->epoch);
         else if (guest_is(w, a->group))
                 guest_start(w, m);
         else
                 w->starts[a->group]++;
         w->started[a->group] = h->started = h->frozen ? h->started : w->now;
         took = h->frozen ? span_ms(1) : span_add(took, w->config.start_min);
-        h->frozen = false;
+        h->frozen = h->stopping = false;
         h->starting = true;
         h->everywhere = machine_settings(w, m)->group[a->group].everywhere;
         machine_set_exclusive(w, m, a->group, true);
@@ -378,6 +386,8 @@ static void stop_group(struct world *w, struct machine *m, const struct cluster_
         if (engine_has(w, a->group))
                 engine_leave(w, m, a->group);
         supervisor_watch(w, m);
+        if (a->early)
+                group_result(w, m, a->group, span_min(took, span_ms(1)), CLUSTER_EV_RELEASED);
         group_result(w, m, a->group, took,
                      world_chance(w, m->trouble.stop_fails) ? CLUSTER_EV_STOP_FAILED : CLUSTER_EV_STOPPED);
 }
@@ -413,7 +423,8 @@ static void do_action(struct world *w, struct machine *m, const struct cluster_a
                 do_lock(w, m, a);
                 return;
         }
-        h->frozen &= a->kind == ACTION_START && epoch_equal(h->epoch, a->epoch);
+        world_account(w, w->now);
+        h->frozen &= a->kind == ACTION_START && (a->parked || epoch_equal(h->epoch, a->epoch));
         h->job = ++w->order;
         h->epoch = a->epoch;
         switch (a->kind) {

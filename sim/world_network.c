@@ -233,6 +233,21 @@ void world_calm(struct world *w)
         w->config.delay_max = span_us(400);
 }
 
+void world_uncalm(struct world *w, const struct world_config *config)
+{
+        w->config.loss = config->loss;
+        w->config.duplicate = config->duplicate;
+        w->config.late = config->late;
+        w->config.start_fails = config->start_fails;
+        w->config.delay_max = config->delay_max;
+}
+
+void world_hide(struct world *w, uint8_t node, bool hidden)
+{
+        world_account(w, w->now);
+        w->machine[node].hidden = hidden;
+}
+
 /* --- Flapping: a node is repeatedly isolated and reconnected --- */
 
 void world_flap_node(struct world *w, uint8_t node, uint32_t times, span each)

@@ -105,7 +105,7 @@ static bool is_served(const struct world *w, uint8_t g)
         for (uint8_t i = 0; i < w->config.nodes; i++) {
                 const struct machine *m = &w->machine[i];
                 if (holds(w, m, g) && !m->held[g].starting && !m->held[g].stopping && !m->paused &&
-                    !m->unable[g])
+                    !m->unable[g] && !m->hidden)
                         return true;
         }
         return false;
@@ -114,6 +114,40 @@ static bool is_served(const struct world *w, uint8_t g)
 span world_unserved(const struct world *w, uint8_t group)
 {
         return span_us(w->unserved[group]);
+}
+
+/* Returns the time since the last acknowledged write if clients would notice it, and otherwise 0. */
+static int64_t write_gap(const struct world *w, uint8_t g)
+{
+        int64_t gap = w->now - w->written_at[g];
+
+        return gap > span_ms(150).us ? gap : 0;
+}
+
+void world_note_write(struct world *w, uint8_t g)
+{
+        w->unwritten[g] += write_gap(w, g);
+        w->written_at[g] = w->now;
+}
+
+span world_unwritten(const struct world *w, uint8_t group)
+{
+        return span_us(w->unwritten[group] + write_gap(w, group));
+}
+
+span world_started_at(const struct world *w, uint8_t node, uint8_t group)
+{
+        return span_us(w->machine[node].held[group].started);
+}
+
+uint64_t world_servers(const struct world *w, uint8_t group)
+{
+        return w->servers[group];
+}
+
+uint32_t world_fencings(const struct world *w)
+{
+        return w->fencings;
 }
 
 bool world_is_frozen(const struct world *w, uint8_t node, uint8_t group)
@@ -232,11 +266,14 @@ static void check_holders(struct world *w, uint8_t g, bool takes)
         }
 }
 
-void world_check_resume(struct world *w, const struct machine *m, uint8_t g)
+void world_check_resume(struct world *w, const struct machine *m, uint8_t g, struct epoch epoch)
 {
+        if ((w->config.uses_epoch || engine_has(w, g)) && !epoch_equal(epoch, m->held[g].first_epoch))
+                world_violate(w, VIOLATION_REVIVED,
+                              "a group that depends on its epoch resumes under another one",
+                              machine_index(w, m), NODE_NONE);
         /* With a weak arbiter, one side of a partition does not know what the other side has done. */
-        if (w->settings[0][0].arbiter != CLUSTER_ARBITER_WEAK &&
-            epoch_compare(w->served[g], m->held[g].epoch) > 0)
+        if (w->settings[0][0].arbiter != CLUSTER_ARBITER_WEAK && epoch_compare(w->served[g], epoch) > 0)
                 world_violate(w, VIOLATION_REVIVED, "a frozen group resumes after another node has served it",
                               machine_index(w, m), NODE_NONE);
 }
@@ -560,8 +597,11 @@ uint64_t world_steps(const struct world *w)
 
 void world_reset_figures(struct world *w)
 {
-        memset(w->unserved, 0, sizeof(w->unserved));
         world_account(w, w->now);
+        memset(w->unserved, 0, sizeof(w->unserved));
+        memset(w->unwritten, 0, sizeof(w->unwritten));
+        memset(w->servers, 0, sizeof(w->servers));
+        w->fencings = 0;
         memset(w->unheld, 0, sizeof(w->unheld));
         memset(w->both, 0, sizeof(w->both));
         memset(w->closed, 0, sizeof(w->closed));

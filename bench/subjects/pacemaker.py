@@ -43,12 +43,13 @@ CIB = """<cib epoch="1" num_updates="0" admin_epoch="1" validate-with="pacemaker
 <crm_config><cluster_property_set id="p">
 <nvpair id="p1" name="stonith-enabled" value="false"/><nvpair id="p2" name="no-quorum-policy" value="ignore"/>
 </cluster_property_set></crm_config><nodes/>
-<resources><primitive id="ip" class="ocf" provider="heartbeat" type="IPaddr2"><instance_attributes id="i">
+{resources}</configuration><status/></cib>
+"""
+RESOURCES = """<resources><primitive id="ip" class="ocf" provider="heartbeat" type="IPaddr2"><instance_attributes id="i">
 <nvpair id="i1" name="ip" value="{ip}"/><nvpair id="i2" name="cidr_netmask" value="24"/>
 <nvpair id="i3" name="nic" value="front"/>
 </instance_attributes></primitive></resources>
 <constraints><rsc_location id="home" rsc="ip" node="alpha" score="100"/></constraints>
-</configuration><status/></cib>
 """
 OVER = ("/etc/corosync", "/var/lib/corosync", "/var/lib/pacemaker", "/var/log/corosync", "/var/log/pacemaker",
         "/dev/shm")
@@ -60,6 +61,7 @@ class Pacemaker(Subject):
     title = "Pacemaker, default"
     packages = ("pacemaker", "corosync", "resource-agents")
     settle_max = 120
+    resources = RESOURCES
     not_applicable = {"service-killed": "the service is not its business",
                       "all-frozen": "its processes stand still each by itself: as core frozen"}
 
@@ -89,7 +91,7 @@ class Pacemaker(Subject):
         cib = self.own(machine, "/var/lib/pacemaker/cib/cib.xml")
         if not os.path.exists(cib):
             with open(cib, "w", encoding="ascii") as f:
-                f.write(CIB.format(ip=self.address))
+                f.write(CIB.format(resources=self.resources.format(ip=self.address)))
             shutil.chown(cib, "hacluster", "haclient")
             os.chmod(cib, 0o600)
         if not machine.pids("corosync"):

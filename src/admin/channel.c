@@ -2,6 +2,8 @@
  * encrypted stream. */
 #include "admin/channel.h"
 
+#include "base/vrf.h"
+#include "config/local.h"
 #include "config/tree.h"
 #include "heartbeat/key.h"
 
@@ -48,7 +50,8 @@ static int connect_from(const struct ip *from, const struct ip *to, uint16_t por
                 return -errno;
         ip_to_sockaddr(to, port, &target);
         setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &timeout, sizeof(timeout));
-        if (bind(fd, (struct sockaddr *)&source, n) == 0 && connect(fd, (struct sockaddr *)&target, n) == 0)
+        if (vrf_bind(fd, vrf_of(from)) == 0 && bind(fd, (struct sockaddr *)&source, n) == 0 &&
+            connect(fd, (struct sockaddr *)&target, n) == 0)
                 return fd;
         int error = errno == EINPROGRESS ? ETIMEDOUT : errno;
         close(fd);
@@ -65,7 +68,8 @@ struct wire *channel_connect(const struct config *c, int self, int node, char wh
                 return NULL;
         admin_fail(why, "the two nodes share no heartbeat link with IP addresses");
         for (int link = 0; link < (int)c->link_count && !w; link++) {
-                const struct ip *from = config_link_ip(c, link, self), *to = config_link_ip(c, link, node);
+                const struct ip *from = config_link_local_ip(c, link, self);
+                const struct ip *to = node == self ? from : config_link_ip(c, link, node);
                 if (!from || !to || (node != self && !config_link_shared(c, link, self, node)))
                         continue;
                 int fd = connect_from(from, to, config_admin_port(c));

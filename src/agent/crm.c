@@ -1,4 +1,4 @@
-/* haven-crm emulates the Pacemaker tools that promotable OCF agents call. It is invoked under the names of
+/* haven-crm emulates the Pacemaker tools that OCF agents call. It is invoked under the names of
  * seven programs (crm_master, crm_attribute, attrd_updater, crm_node, crm_mon, crm_resource and pacemakerd),
  * and implements the options that agents use. It gets its answers from haven-core, through a socket in the
  * same directory as these tools (src/resource/tools.h).
@@ -204,7 +204,7 @@ static const struct option_row {
 } options[] = {
         {"attrd_updater", " -p --private ", ' ', false},
         {"attrd_updater", " -Q --query ", 'G', false},
-        {"attrd_updater", " -d --delay ", ' ', true},
+        {"attrd_updater", " -d --delay -S --section ", ' ', true},
         {"crm_node", " -n --name ", 'n', false},
         {"crm_node", " -p --partition ", 'p', false},
         {"crm_node", " -q --quorum ", 'q', false},

@@ -7,6 +7,6 @@ agent_meta_lib = static_library('agent_meta', 'meta.c', dependencies: [jansson, 
 agent_meta = declare_dependency(link_with: agent_meta_lib, dependencies: [jansson, dependency('expat')], include_directories: inc)
 haven_agent = executable('haven-agent', 'main.c', dependencies: [agent, agent_meta],
                          link_with: sandbox_lib, link_whole: helper_lib, include_directories: inc, install: true, install_dir: libexecdir)
-# What promotable agents take for Pacemaker's tools; the core gives it their names.
+# The replacement for Pacemaker's tools. haven-core links it under their names.
 haven_crm = executable('haven-crm', 'crm.c', dependencies: base, link_whole: helper_lib, include_directories: inc, install: true,
                        install_dir: libexecdir)

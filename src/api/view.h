@@ -124,6 +124,13 @@ struct view_survival {
         char unverified[VIEW_UNVERIFIED];
 };
 
+/* A prediction of whether a short disturbance would freeze the group on its active node, or restart it. */
+struct view_freezing {
+        bool configured; /* The group's own settings and resource types allow freezing. */
+        bool possible;
+        char text[PROBLEM_TEXT_SIZE]; /* Why freezing is not possible, or "". */
+};
+
 struct view_group {
         char name[NAME_SIZE];
         char state[16]; /* started, starting, stopping, stopped, failed or blocked. */
@@ -146,6 +153,7 @@ struct view_group {
         int eligibility_count;
         struct view_eligibility eligibility[NODES_MAX];
         struct view_survival survival;
+        struct view_freezing freezing;
         struct view_drill drill;
         struct view_takeovers takeovers; /* Not read by view_from_json(). */
         bool everywhere; /* The group has no single owner; `place` has its state on each node. */
@@ -201,6 +209,10 @@ struct view_speed {
         char cause[200]; /* Description of the longest recent delay; "" if there was none. */
         int64_t late_us;
         int64_t wall_us; /* Time of that delay (CLOCK_REALTIME). */
+        /* The lower bound of the timeout that follows from the restart time of a group that cannot be frozen,
+         * and a description of its cause; 0 and "" if there is no such bound. */
+        int64_t restart_least_us;
+        char restart_cause[200];
 };
 
 #define VIEW_REFUSALS_MAX 24

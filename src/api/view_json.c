@@ -72,6 +72,8 @@ static json_t *speed_to_json(const struct view_speed *s)
         set(json, "least_us", json_integer(s->least_us));
         set(json, "could_us", json_integer(s->could_us));
         set(json, "without_us", json_integer(s->without_us));
+        set(json, "restart_least_us", json_integer(s->restart_least_us));
+        set_text(json, "restart_cause", s->restart_cause);
         set_text(json, "cause", s->cause);
         set(json, "late_us", json_integer(s->late_us));
         set(json, "wall_us", json_integer(s->wall_us));
@@ -156,6 +158,13 @@ static void write_eligibility(json_t *group, const struct view_group *g)
         }
 }
 
+static void write_freezing(json_t *group, const struct view_freezing *f)
+{
+        set(group, "freeze_configured", json_boolean(f->configured));
+        set(group, "freeze_possible", json_boolean(f->possible));
+        set_text(group, "freeze_text", f->text);
+}
+
 static void write_survival(json_t *group, const struct view_survival *s)
 {
         set(group, "survives",
@@ -185,6 +194,7 @@ static void write_group(json_t *groups, const struct view_group *g)
                 set_text(group, "maintenance", g->maintenance);
         write_eligibility(group, g);
         write_survival(group, &g->survival);
+        write_freezing(group, &g->freezing);
         if (g->drill.since_us) {
                 json_t *drill = json_object();
                 assert(drill);
@@ -371,6 +381,8 @@ static void read_speed(const json_t *json, struct view_speed *s)
         s->least_us = get_integer(json, "least_us", 0);
         s->could_us = get_integer(json, "could_us", 0);
         s->without_us = get_integer(json, "without_us", 0);
+        s->restart_least_us = get_integer(json, "restart_least_us", 0);
+        GET_STRING(json, "restart_cause", s->restart_cause);
         GET_STRING(json, "cause", s->cause);
         s->late_us = get_integer(json, "late_us", 0);
         s->wall_us = get_integer(json, "wall_us", 0);
@@ -437,6 +449,13 @@ static void read_eligibility(const json_t *group, struct view_group *g)
         }
 }
 
+static void read_freezing(const json_t *group, struct view_freezing *f)
+{
+        f->configured = get_bool(group, "freeze_configured");
+        f->possible = get_bool(group, "freeze_possible");
+        GET_STRING(group, "freeze_text", f->text);
+}
+
 static void read_survival(const json_t *group, struct view_survival *s)
 {
         const json_t *answer = json_object_get(group, "survives");
@@ -461,6 +480,7 @@ static void read_group(const json_t *group, struct view_group *g)
         GET_STRING(group, "maintenance", g->maintenance);
         read_eligibility(group, g);
         read_survival(group, &g->survival);
+        read_freezing(group, &g->freezing);
         GET_STRING(group, "node", g->node);
         GET_STRING(group, "epoch", g->epoch);
         g->since_us = get_integer(group, "since_us", 0);

@@ -44,6 +44,20 @@ static void print_time(const struct page *p, int64_t wall_us)
         fputs(text, p->to);
 }
 
+/* Ends the timing line with the restart time that determines the failure timeout. */
+static void print_restart_limit(const struct page *p, const struct view_speed *s)
+{
+        char limit[SPAN_TEXT];
+
+        if (s->dead_us == s->restart_least_us)
+                fputs(" (auto-tuned); the timeout is not shorter because ", p->to);
+        else
+                fprintf(p->to, " (auto-tuned); once all nodes are online, the timeout rises to %s because ",
+                        duration_exact(span_us(s->restart_least_us), limit));
+        text_print(p->to, s->restart_cause);
+        fputc('\n', p->to);
+}
+
 /* Prints the heartbeat interval and the failure timeout, and why an auto-tuned timeout is not shorter. */
 static void print_speed(const struct page *p, const struct view_speed *s)
 {
@@ -55,6 +69,10 @@ static void print_speed(const struct page *p, const struct view_speed *s)
                 duration_exact(span_us(s->dead_us), dead));
         if (!s->chosen) {
                 fputs(" (as configured)\n", p->to);
+                return;
+        }
+        if (s->dead_us <= s->restart_least_us) {
+                print_restart_limit(p, s);
                 return;
         }
         if (s->dead_us <= s->least_us) {
@@ -428,6 +446,18 @@ static void print_survival(const struct page *p, const struct view_survival *s, 
         fputc('\n', p->to);
 }
 
+/* Prints only an obstacle that the group's own section of the configuration does not reveal. `haven explain`
+ * shows all obstacles. */
+static void print_freezing(const struct page *p, const struct view_freezing *f, int indent)
+{
+        if (!f->configured || f->possible)
+                return;
+        print_blanks(p, indent);
+        fputs("cannot be frozen, so a short disturbance restarts the group: ", p->to);
+        text_print(p->to, f->text);
+        fputc('\n', p->to);
+}
+
 /* Returns true if the status should say that the group is "on" its assigned node. This is omitted when there
  * is no quorum, the node is unreachable or recovery is suspended, because the group might not actually be
  * running there. */
@@ -467,6 +497,7 @@ static void print_group(const struct page *p, const struct view_group *g, int wi
         }
         print_copies(p, g, indent);
         print_survival(p, &g->survival, indent);
+        print_freezing(p, &g->freezing, indent);
 }
 
 const char *view_refusal_hint(const char *reason)

@@ -9,8 +9,8 @@
 #include <unistd.h>
 
 /* The modules of src/ in which Meson builds programs. */
-static const char *const rooms[] = {"main",    "admin",  "agent", "cli", "data",
-                                    "gluster", "mirror", "mount", "nfs", "web"};
+static const char *const rooms[] = {"main", "admin",   "agent",  "bgp",   "cli", "cloud",
+                                    "data", "gluster", "mirror", "mount", "nfs", "web"};
 
 int own_program(const char *folder, const char *name, char *path, size_t size)
 {

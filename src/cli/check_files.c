@@ -1,14 +1,17 @@
 /* The part of `haven check` that verifies that the files and devices named in the configuration exist on this
  * machine. Examples are the cluster key, network interfaces and secret files. havend does not start without
  * the key, but a missing secret file would otherwise go unnoticed until it is needed. */
+#include "base/vrf.h"
 #include "cli/client.h"
 #include "cli/offline.h"
 
 #include "base/secret.h"
+#include "config/local.h"
 #include "heartbeat/key.h"
 
 #include <errno.h>
 #include <fcntl.h>
+#include <ifaddrs.h>
 #include <limits.h>
 #include <net/if.h>
 #include <string.h>
@@ -97,7 +100,7 @@ static void look_at_own_addresses(const struct config *c, int self)
         char text[IP_TEXT];
 
         for (int l = 0; self >= 0 && l < (int)c->link_count; l++) {
-                const struct ip *own = config_link_ip(c, l, self);
+                const struct ip *own = config_link_local_ip(c, l, self);
                 if (own && !client_is_own(ip_format(own, text)))
                         fprintf(stderr,
                                 "on this machine: node %s: address %s is not configured on any interface; add the "
@@ -106,19 +109,57 @@ static void look_at_own_addresses(const struct config *c, int self)
         }
 }
 
-/* Warns about interfaces that do not exist. havend waits for a missing interface to appear, so it would wait
- * forever for a misspelled one. */
+/* Returns false if no interface of this machine is in a subnet that contains `ip`. */
+static bool has_subnet_of(const struct ip *ip)
+{
+        struct ifaddrs *all;
+        bool found = false;
+
+        if (getifaddrs(&all) == -1)
+                return true;
+        for (const struct ifaddrs *a = all; a && !found; a = a->ifa_next) {
+                struct ip here, mask;
+                if (!a->ifa_addr || !a->ifa_netmask || a->ifa_addr->sa_family != ip->family)
+                        continue;
+                ip_from_sockaddr(a->ifa_addr, &here);
+                ip_from_sockaddr(a->ifa_netmask, &mask);
+                found = ip_same_network(&here, ip, ip_mask_bits(&mask));
+        }
+        freeifaddrs(all);
+        return found;
+}
+
+/* Warns about a resource that would wait forever for its interface, or cannot use the node's VRF. */
+static void look_at_network(const struct config_node *n, const struct config_group *g,
+                            const struct config_resource *r)
+{
+        const char *device = config_interface(n, r->device), *kind = resource_kind_name(r->kind);
+        const struct ip *own = config_node_local_ip(n);
+        char text[IP_TEXT];
+
+        if (device[0] && if_nametoindex(device) == 0)
+                fprintf(stderr,
+                        "on this machine: group %s: %s %s: interface %s does not exist; create the interface before the group starts here, or correct the 'device' setting\n",
+                        g->name, kind, r->name, device);
+        if (r->kind == RESOURCE_ADDRESS && !device[0] && r->prefix < 8 * ip_size(&r->ip) && own &&
+            client_is_own(ip_format(own, text)) && !has_subnet_of(&r->ip))
+                fprintf(stderr,
+                        "on this machine: group %s: address %s: no interface is in the subnet of this address, so the group cannot start here; name the interface in the 'device' setting\n",
+                        g->name, r->name);
+        if (r->kind == RESOURCE_DRBD && r->link > 1 && (size_t)r->link <= n->address_count)
+                own = config_local_ip(n, &n->address[r->link - 1]);
+        if ((resource_kind_is_copy(r->kind) || r->kind == RESOURCE_GLUSTER) && vrf_of(own))
+                fprintf(stderr,
+                        "on this machine: group %s: %s %s replicates through the default VRF, but the node's address %s is in another VRF; use an address in the default VRF\n",
+                        g->name, kind, r->name, ip_format(own, text));
+}
+
 static void look_at_interfaces(const struct config *c, int self)
 {
         for (size_t g = 0; self >= 0 && g < c->group_count; g++)
-                for (size_t i = 0; i < c->group[g].resource_count; i++) {
-                        const struct config_resource *r = &c->group[g].resource[i];
-                        if (r->device[0] && memchr(c->group[g].node, self, c->group[g].node_count) &&
-                            if_nametoindex(r->device) == 0)
-                                fprintf(stderr,
-                                        "on this machine: group %s: %s %s: interface %s does not exist; create the interface before the group starts here, or correct the 'device' setting\n",
-                                        c->group[g].name, resource_kind_name(r->kind), r->name, r->device);
-                }
+                for (size_t i = 0; i < c->group[g].resource_count; i++)
+                        if (memchr(c->group[g].node, self, c->group[g].node_count))
+                                look_at_network(&c->node[self], &c->group[g], &c->group[g].resource[i]);
 }
 
 /* Warns about missing disks and key files. These are not errors, because a disk may be attached later.

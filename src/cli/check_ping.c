@@ -1,9 +1,11 @@
 /* The part of `haven check` that warns about targets of `arbiter ping` that do not answer. It runs only on a
  * cluster node. All targets are probed at once, so the command waits for one round trip, or for about a
  * second if a target does not answer. */
+#include "base/vrf.h"
 #include "cli/client.h"
 #include "cli/offline.h"
 
+#include "config/local.h"
 #include "monitor/icmp_socket.h"
 
 #include <linux/icmp.h>
@@ -24,6 +26,7 @@ struct echo {
 
 struct survey {
         const struct config_arbiter *arbiter;
+        const struct ip *own;
         struct pollfd socket[2]; /* IPv4, IPv6; negative if this user may not send ICMP */
         int64_t cookie;
         unsigned silent; /* bit i: target i has not answered */
@@ -36,7 +39,7 @@ static bool is_cluster_node(const struct config *c, int self)
         char text[IP_TEXT];
 
         for (int l = 0; self >= 0 && l < (int)c->link_count; l++) {
-                const struct ip *own = config_link_ip(c, l, self);
+                const struct ip *own = config_link_local_ip(c, l, self);
                 if (own && !ip_is_loopback(own) && client_is_own(ip_format(own, text)))
                         return true;
         }
@@ -48,12 +51,11 @@ static void send_requests(const struct survey *s)
         for (size_t i = 0; i < s->arbiter->target_count; i++) {
                 bool v6 = s->arbiter->target[i].family == AF_INET6;
                 struct echo echo = {.type = v6 ? ICMP6_ECHO_REQUEST : ICMP_ECHO, .cookie = s->cookie};
-                struct sockaddr_storage to;
-                socklen_t size = ip_to_sockaddr(&s->arbiter->target[i], 0, &to);
+                const struct ip *to = &s->arbiter->target[i];
 
                 echo.checksum = v6 ? 0 : icmp_checksum(&echo, sizeof(echo));
                 if (s->silent & 1U << i)
-                        (void)sendto(s->socket[v6].fd, &echo, sizeof(echo), 0, (struct sockaddr *)&to, size);
+                        (void)vrf_send(s->socket[v6].fd, vrf_toward(to, s->own), to, &echo, sizeof(echo));
         }
 }
 
@@ -97,6 +99,7 @@ void check_ping_targets(const struct config *c, int self)
 
         if (c->arbiter.kind != ARBITER_PING || !is_cluster_node(c, self))
                 return;
+        s.own = config_node_local_ip(&c->node[self]);
         for (int i = 0; i < 2; i++)
                 s.socket[i] =
                         (struct pollfd){.fd = icmp_socket_open(i ? AF_INET6 : AF_INET), .events = POLLIN};

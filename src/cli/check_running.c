@@ -3,6 +3,8 @@
  * network, and changes nothing. */
 #include "cli/offline.h"
 
+#include "config/local.h"
+#include "config/mac.h"
 #include "director/farm.h"
 #include "director/ipvs/ipvs.h"
 #include "import/import.h"
@@ -52,9 +54,10 @@ static void compare_address(struct comparison *c, const struct config_group *g,
         if (here->bits != r->prefix)
                 differs(c, g, "this machine has %s/%u, but the configuration specifies the prefix length /%u",
                         text, here->bits, r->prefix);
-        if (r->device[0] && strcmp(r->device, here->device) != 0)
+        const char *device = config_interface(&c->config->node[c->self], r->device);
+        if (device[0] && !config_has_mac(r) && strcmp(device, here->device) != 0)
                 differs(c, g, "%s is on interface %s, but the configuration specifies %s", text, here->device,
-                        r->device);
+                        device);
 }
 
 /* Compares the group's virtual IPs, and stores their number in *ret_count. Returns true if all of them are
@@ -170,8 +173,8 @@ static bool is_in_file(const struct config *c, const struct ip *ip)
 {
         for (size_t n = 0; n < c->node_count; n++)
                 for (size_t l = 0; l < LINKS_MAX; l++)
-                        if (ip_equal(&c->node[n].address[l], ip) || ip_equal(&c->node[n].multicast[l], ip) ||
-                            ip_equal(&c->node[n].broadcast[l], ip))
+                        if (ip_equal(&c->node[n].address[l], ip) || ip_equal(&c->node[n].local[l], ip) ||
+                            ip_equal(&c->node[n].multicast[l], ip) || ip_equal(&c->node[n].broadcast[l], ip))
                                 return true;
         for (size_t g = 0; g < c->group_count; g++)
                 for (size_t i = 0; i < c->group[g].resource_count; i++)

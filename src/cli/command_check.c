@@ -5,6 +5,8 @@
 
 #include "base/duration.h"
 #include "cluster/pace.h"
+#include "cluster/restart_cost.h"
+#include "config/freeze.h"
 #include "config/replicas.h"
 #include "config/source.h"
 
@@ -219,6 +221,17 @@ static void print_promise(const struct config *c)
                        kind);
 }
 
+/* Returns whether a disturbance restarts some group that has more than addresses and load balancers. */
+static bool may_restart_slowly(const struct config *c)
+{
+        for (const struct config_group *g = c->group; g < c->group + c->group_count; g++)
+                for (size_t i = 0; !g->everywhere && i < g->resource_count; i++)
+                        if (config_freeze_method(g->resource[i].kind) != FREEZE_BY_STOP &&
+                            !config_group_freezes(g))
+                                return true;
+        return false;
+}
+
 /* Prints how long a node failure interrupts the clients of a virtual IP. After the failure timeout, a
  * failover takes a few milliseconds (measured with bench/failover --pieces) plus the start time of the
  * services. */
@@ -238,6 +251,12 @@ static void print_takeover(const struct config *c)
                 printf(" (the setting profile = auto would tune this timeout automatically)");
         }
         printf("; a failover then takes a few milliseconds plus the start time of the services\n");
+        if (chosen && c->dead_least.us == 0 && may_restart_slowly(c)) {
+                print_span(
+                        "if a group that cannot be frozen restarts slowly, automatic tuning raises the failure timeout further, to at most ",
+                        RESTART_DEAD_MOST);
+                putchar('\n');
+        }
 }
 
 /* Prints the latency that the arbiter disk must achieve, and how long a failover takes with that arbiter. */

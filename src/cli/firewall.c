@@ -2,6 +2,8 @@
  * chain that uses them. */
 #include "cli/firewall.h"
 
+#include "config/local.h"
+
 #include <string.h>
 
 /* The nftables syntax that differs between IPv4 and IPv6. */
@@ -29,15 +31,16 @@ static size_t address_add(struct ip *list, size_t count, const struct ip *ip, sa
         return count + 1;
 }
 
-/* Collects a node's link addresses in one family, and returns their number. With `all`, also collects the
- * multicast and broadcast addresses of the node's links. */
+/* Collects a node's link addresses in one family, and returns their number. With `all`, collects the
+ * addresses at which the node itself receives: its local addresses, and the multicast and broadcast addresses
+ * of its links. */
 static size_t addresses_of(const struct config *c, int node, sa_family_t family, bool all,
                            struct ip list[static ADDRESSES_MAX])
 {
         size_t count = 0;
 
         for (int l = 0; l < (int)c->link_count; l++) {
-                const struct ip *own = config_link_ip(c, l, node);
+                const struct ip *own = all ? config_link_local_ip(c, l, node) : config_link_ip(c, l, node);
                 if (own)
                         count = address_add(list, count, own, family);
                 struct ip told = config_link_all(c, l, node);

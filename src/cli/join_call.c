@@ -4,6 +4,7 @@
 
 #include "base/ip.h"
 #include "base/text.h"
+#include "base/vrf.h"
 
 #include <errno.h>
 #include <netdb.h>
@@ -39,10 +40,12 @@ static int connect_to(const struct addrinfo *a, int *ret_fd)
 {
         int fd = socket(a->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0), error = 0;
         socklen_t size = sizeof(error);
+        struct ip to;
 
         if (fd == -1)
                 return -errno;
-        if (connect(fd, a->ai_addr, a->ai_addrlen) == -1)
+        ip_from_sockaddr(a->ai_addr, &to);
+        if (vrf_bind(fd, vrf_toward(&to, NULL)) == -1 || connect(fd, a->ai_addr, a->ai_addrlen) == -1)
                 error = errno;
         if (error == EINPROGRESS) {
                 struct pollfd p = {.fd = fd, .events = POLLOUT};

@@ -1,6 +1,7 @@
 /* `haven invite`: admits one new server to the cluster with a one-time token that is valid for a limited
  * time. The helper haven-join (join_listen.c) handles the network. */
 #include "cli/join_invite.h"
+#include "base/vrf.h"
 #include "cli/connection.h"
 #include "cli/join.h"
 #include "cli/join_word.h"
@@ -10,6 +11,7 @@
 #include "base/file.h"
 #include "base/text.h"
 #include "cli/result.h"
+#include "config/local.h"
 #include "config/source.h"
 #include "heartbeat/key.h"
 
@@ -179,6 +181,7 @@ static bool open_door(struct invitation *v)
 {
         const struct config_node *self = &v->config->node[v->self];
         struct sockaddr_storage address;
+        char text[IP_TEXT];
         socklen_t size;
         int yes = 1, error = 0;
 
@@ -188,10 +191,12 @@ static bool open_door(struct invitation *v)
                          self->name, v->path);
                 return false;
         }
-        v->listening = socket(self->address[0].family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+        const struct ip *own = config_node_local_ip(self);
+        v->listening = socket(own->family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+        vrf_bind(v->listening, vrf_of(own)); /* After a failure, bind() reports the error. */
         setsockopt(v->listening, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof(yes));
         for (uint16_t port = v->config->port;; port = 0) {
-                size = ip_to_sockaddr(&self->address[0], port, &address);
+                size = ip_to_sockaddr(own, port, &address);
                 error = bind(v->listening, (struct sockaddr *)&address, size) == -1 ? errno : 0;
                 if (port == 0 || (error != EADDRINUSE && error != EACCES))
                         break;
@@ -201,7 +206,7 @@ static bool open_door(struct invitation *v)
         if (error) {
                 cli_fail(
                         "cannot listen on %s, the address of node %s: %s; check that this machine has that address, and that no other 'haven invite' is running",
-                        self->address_text[0], self->name, strerror(error));
+                        ip_format(own, text), self->name, strerror(error));
                 return false;
         }
         struct ip ip;

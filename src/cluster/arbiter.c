@@ -6,6 +6,7 @@
  * outvotes a node whose heartbeats arrive: its vote counts only if exactly half of the nodes remain and all
  * others are silent. A strong arbiter is a voter in its own right; see arbiter_strong.c. */
 #include "cluster/brain.h"
+#include "cluster/freeze.h"
 
 /* Returns whether the node has been silent for at least `silence`. Time during which this node was paused
  * does not count, because it could not have received heartbeats then. */
@@ -98,6 +99,18 @@ void arbiter_rests(struct cluster *c, instant asked)
         c->arbiter_due = instant_max(c->arbiter_due, instant_add(asked, c->timing.apart));
 }
 
+/* A node whose network has just returned can reach its ping targets before the next heartbeat of its peer
+ * arrives. An election at that moment would depose a working leader, so the node listens first (rule 47). */
+static void listen_after_isolation(struct cluster *c)
+{
+        bool heard_since = weak_age(c).us < span_between(c->arbiter_denied, c->now).us;
+
+        if (!c->arbiter_refused || heard_since || cluster_has_lease(c, c->now) || !freeze_is_supported(c))
+                return;
+        c->listen_until = instant_add(c->now, c->timing.election);
+        c->campaign_end = instant_max(c->campaign_end, instant_add(c->listen_until, c->timing.apart));
+}
+
 void arbiter_answered(struct cluster *c, const struct cluster_event *event)
 {
         if (arbiter_is_strong(c)) {
@@ -108,6 +121,9 @@ void arbiter_answered(struct cluster *c, const struct cluster_event *event)
                 arbiter_rests(c, event->asked);
                 c->arbiter_granted = instant_max(c->arbiter_granted, event->asked);
                 c->arbiter_age = weak_age(c);
+                listen_after_isolation(c);
+        } else {
+                c->arbiter_denied = c->now;
         }
         if (event->yes == c->arbiter_refused)
                 note(c, NOTE_QUORUM, event->yes ? CODE_ARBITER_VOTE_GRANTED : CODE_ARBITER_VOTE_DENIED, "",

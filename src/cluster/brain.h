@@ -7,6 +7,7 @@
 #include "cluster/cluster.h"
 #include "cluster/detach.h"
 #include "cluster/migration_state.h"
+#include "cluster/pauses.h"
 #include "cluster/peer.h"
 #include "cluster/placement.h"
 
@@ -26,6 +27,7 @@ struct freezing {
         instant ready_since;        /* since when only the leader's decision is missing */
         instant disconnected_until; /* a move before this time is attributed to a loss of the network */
         struct epoch unserved;      /* an epoch of this node that has certainly not finished its start */
+        struct epoch parked;        /* the ended epoch whose frozen processes are kept (park.h), or none */
 };
 
 /* The leader's state for handing one group back to a frozen owner. */
@@ -33,6 +35,22 @@ struct handback {
         struct epoch former, successor; /* no epoch between these two can have started */
         uint8_t count;                  /* recent handbacks */
         instant last;
+};
+
+/* The measurement of one group's start and stop times (restart_cost.c). */
+struct restart_watch {
+        struct restart_times times;
+        bool unfreezable; /* see cluster_set_unfreezable() */
+        bool running;     /* a start or stop is being measured */
+        bool warm;        /* the warm part was started beforehand */
+        instant since;    /* when the group entered its present state */
+};
+
+/* This node's state for deriving the failure timeout from restart times (restart_cost.c). */
+struct restarts {
+        struct restart_report own;
+        instant due; /* when `own` is computed again */
+        struct pauses pauses;
 };
 
 /* The state of one group on this node. */
@@ -58,6 +76,7 @@ struct tenure {
         bool announces_restart;     /* the restart is being reported to the other nodes */
         struct providers providers; /* epochs of the `restart-with` groups when this group started */
         bool unmanaged_on_disk;     /* the state file still says that haven never managed the group */
+        struct restart_watch restart;
         struct migrating migration;
         struct freezing freezing;
 };
@@ -183,6 +202,8 @@ struct cluster {
         instant arbiter_needed_until;
         instant arbiter_due;
         instant arbiter_granted; /* weak arbiter: send time of the last granted request; LONG_AGO: none */
+        instant arbiter_denied;  /* weak arbiter: time of the last refusal */
+        instant listen_until;    /* weak arbiter: its vote does not count in an election before this time */
         bool arbiter_refused;
         span arbiter_age; /* weak arbiter: time since another node may last have been leader (rule 1) */
         struct {          /* state of a strong arbiter */
@@ -200,6 +221,7 @@ struct cluster {
         } arbiter;
 
         struct pacing pacing;
+        struct restarts restarts;
         uint16_t penalty; /* how much failing health checks lower this node's preference score */
         instant eased;    /* when the penalty last decreased */
         span watchdog;    /* how soon after a lease ends the watchdog resets this node; 0: not armed */
@@ -256,6 +278,10 @@ static inline const struct assignment *assigned(const struct cluster *c, uint8_t
 {
         return document_group_at(&c->state.document, c->settings->group[g].id, g);
 }
+static inline bool is_parked(const struct cluster *c, uint8_t g)
+{
+        return !epoch_none(c->tenure[g].freezing.parked);
+}
 const char *node_name(const struct cluster *c, uint8_t node);
 int group_index(const struct cluster *c, uint32_t id);
 /* Returns the digest of the founding nodes and the arbiter. Votes and state from a peer count only if its
@@ -275,7 +301,9 @@ void note(struct cluster *c, enum note_kind kind, enum code code, const char *su
           ...) __attribute__((format(printf, 5, 6), cold));
 /* Logs that the group has started, as note() does, and records the epoch in the event. */
 void note_started(struct cluster *c, uint8_t group, struct epoch epoch);
-void act(struct cluster *c, enum cluster_action_kind kind, uint8_t group, struct epoch epoch, bool probe);
+/* Requests an action, and returns it so that the caller can set further fields. */
+struct cluster_action *act(struct cluster *c, enum cluster_action_kind kind, uint8_t group,
+                           struct epoch epoch, bool probe);
 void act_on_node(struct cluster *c, enum cluster_action_kind kind, uint8_t node);
 void save(struct cluster *c);
 
@@ -328,6 +356,17 @@ void pacing_begin(struct cluster *c);
 void pacing_govern(struct cluster *c);
 /* Returns the timing that should take effect: the configured or the tuned one. */
 struct timing timing_wanted(const struct cluster *c);
+
+/* restart_cost.c */
+/* Measures starts and stops. Must be called before the group's state changes to `next`. */
+void restart_cost_track(struct cluster *c, uint8_t g, enum hold_state next);
+/* Records a pause of this node. Must be called at the beginning of the step. */
+void restart_cost_wake(struct cluster *c);
+/* Must be called before the peer's `heard_at_all` is updated. */
+void restart_cost_heard(struct cluster *c, const struct message *m);
+void restart_cost_forget(struct peer *p);
+void restart_cost_say(struct cluster *c, instant now, uint8_t to, struct restart_report *ret_report);
+void restart_cost_settle(struct cluster *c);
 
 /* arbiter.c */
 void arbiter_watch(struct cluster *c);
@@ -405,6 +444,8 @@ const struct assignment *govern_known(struct cluster *c, uint8_t g);
 bool govern_tend(struct cluster *c, uint8_t g, const struct assignment *a);
 /* Assigns a lock to `to` (or NODE_NONE). A move waits for the holder's release or the end of its lease. */
 void govern_place(struct cluster *c, uint8_t g, uint8_t to, enum placement_reason why);
+/* Begins a switchover of the group, which must have an owner. */
+void govern_move(struct cluster *c, uint8_t g, uint8_t to, enum placement_reason why);
 void blame(struct cluster *c, uint8_t g, uint8_t node, const char *what);
 void forgive(struct cluster *c, uint8_t g, const struct assignment *a);
 
@@ -474,6 +515,11 @@ enum place fitness(const struct cluster *c, uint8_t g, uint8_t node);
 bool company_failed(const struct cluster *c, uint64_t company, uint8_t node);
 bool peer_present(const struct cluster *c, uint8_t node);
 void placement_ask(const struct cluster *c, struct placement_query *ret_query);
+
+/* flapping.c */
+/* Records whether the node is `disturbed`, so that it cannot run the group, and whether it `holds` the group. */
+void flapping_track(struct cluster *c, uint8_t g, uint8_t node, bool disturbed, bool holds);
+bool flapping_delays_failback(const struct cluster *c, uint8_t g, uint8_t node);
 
 /* after.c */
 /* Returns a group that must start before group `g` and has not started yet, or NULL. */

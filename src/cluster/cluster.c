@@ -153,7 +153,8 @@ void note_started(struct cluster *c, uint8_t group, struct epoch epoch)
                 c->todo->note[index].epoch = epoch;
 }
 
-void act(struct cluster *c, enum cluster_action_kind kind, uint8_t group, struct epoch epoch, bool probe)
+struct cluster_action *act(struct cluster *c, enum cluster_action_kind kind, uint8_t group,
+                           struct epoch epoch, bool probe)
 {
         struct todo *todo = c->todo;
 
@@ -162,12 +163,12 @@ void act(struct cluster *c, enum cluster_action_kind kind, uint8_t group, struct
                 (struct cluster_action){.kind = kind, .group = group, .epoch = epoch, .probe = probe};
         if (is_lock(c, group) && kind != ACTION_FENCE)
                 todo->action[todo->action_count - 1].lock = c->settings->group[group].id;
+        return &todo->action[todo->action_count - 1];
 }
 
 void act_on_node(struct cluster *c, enum cluster_action_kind kind, uint8_t node)
 {
-        act(c, kind, 0, (struct epoch){0}, false);
-        c->todo->action[c->todo->action_count - 1].node = node;
+        act(c, kind, 0, (struct epoch){0}, false)->node = node;
 }
 
 void save(struct cluster *c)
@@ -198,8 +199,9 @@ static void promise_update(struct cluster *c)
         for (uint8_t i = 0; i < p->tenure_count; i++)
                 p->tenure[i] = (struct cluster_tenure){
                         .group = c->settings->group[i].id,
-                        .hold = c->tenure[i].freezing.phase ? HOLD_STOPPING : c->tenure[i].hold,
-                        .frozen = c->tenure[i].freezing.phase == FREEZE_DONE,
+                        .hold = c->tenure[i].freezing.phase || is_parked(c, i) ? HOLD_STOPPING
+                                                                               : c->tenure[i].hold,
+                        .frozen = c->tenure[i].freezing.phase == FREEZE_DONE || is_parked(c, i),
                         .epoch = c->tenure[i].epoch,
                         .sealed = c->tenure[i].sealed,
                         .copies = c->copies[i].own,
@@ -237,6 +239,7 @@ void cluster_state_to_save(struct cluster *c, struct cluster_state *ret_state, u
  *
  *     peers_watch        detects which peers are online and which links are late
  *     pacing_settle      evaluates the measured delays, and schedules reports of them
+ *     restart_cost_settle  updates this node's report on groups that cannot be frozen
  *     memory_settle      reports nodes that cannot write their state
  *     arbiter_watch      decides whether the arbiter must vote in place of a missing voter
  *     election_settle    starts, counts and abandons elections
@@ -256,6 +259,7 @@ static void settle(struct cluster *c)
 {
         peers_watch(c);
         pacing_settle(c);
+        restart_cost_settle(c);
         memory_settle(c);
         arbiter_watch(c);
         election_settle(c);
@@ -385,6 +389,7 @@ void cluster_step(struct cluster *c, const struct cluster_event *event, struct t
 {
         begin(c, event->now, ret_todo);
         pacing_wake(c);
+        restart_cost_wake(c);
         if (event->kind == CLUSTER_EV_COPY) {
                 /* A duplicate shows only that its link works. That requires no action before the next
                  * deadline, so the rest of the step is skipped. */
@@ -478,6 +483,11 @@ bool cluster_holds(const struct cluster *c, uint32_t group)
         int i = group_index(c, group);
 
         return i >= 0 && c->tenure[i].hold != HOLD_NONE;
+}
+
+bool cluster_parks(const struct cluster *c, uint8_t group)
+{
+        return is_parked(c, group);
 }
 
 /* Moves what the peers have reported about each group to the group's new index. */

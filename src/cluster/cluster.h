@@ -72,6 +72,8 @@ struct cluster_group {
         span freeze_timeout; /* how long the group may stay frozen (freeze.h); 0: it is stopped instead */
         span failover_delay; /* how long after the owner's last heartbeat a failover may begin */
         bool mirrors;        /* the group replicates directories */
+        bool uses_epoch;     /* a process gets HAVEN_EPOCH, so it must not resume under another epoch */
+        bool remote_start;   /* a start sends requests that cannot be recalled, so a failback waits for it */
         bool data;           /* the group has exclusive data, so rules 14 and 15 apply */
         bool accept_split;   /* setting `accept-split`: the operator accepts the risk of split brain */
         bool everywhere;     /* runs on all of its nodes at once, without a lease (everywhere.c) */
@@ -125,7 +127,8 @@ struct cluster_settings {
          * normally PACE_ROUND. With tuning, `timing` holds only the initial values. 0 turns the tuning off,
          * so that `timing` applies unchanged. */
         span pace_round;
-        span pace_least; /* lower limit for `dead` with automatic tuning */
+        span pace_least;        /* lower limit for `dead` with automatic tuning */
+        bool pace_least_is_set; /* the user has chosen that limit, so restart times do not raise it */
         /* Set if the configuration file says nothing about the timing. The timing is then tuned automatically
          * only under two conditions: the cluster was created with such a file, and all voters run a release
          * that supports the tuning. */
@@ -346,8 +349,8 @@ enum cluster_action_kind {
         ACTION_MIGRATE_FROM,
         /* Mark the group as being released, but stop none of its resources until ACTION_STOP follows. */
         ACTION_STOP_LATER,
-        /* Remove the virtual IPs and freeze the processes. ACTION_START with the same epoch resumes the
-         * group. */
+        /* Remove the virtual IPs and freeze the processes. ACTION_START resumes the group if it has the same
+         * epoch, or has `parked` set. */
         ACTION_FREEZE,
         ACTION_FENCE /* power off `node` and verify it; the result is CLUSTER_EV_FENCED */
 };
@@ -358,7 +361,9 @@ struct cluster_action {
         uint8_t node;  /* FENCE, MIGRATE_* */
         uint32_t lock; /* the lock's ID if the group is a lock; otherwise 0 */
         struct epoch epoch;
-        bool probe; /* START: the old owner has not confirmed its stop, so probe the addresses first */
+        bool probe;  /* START: the old owner has not confirmed its stop, so probe the addresses first */
+        bool parked; /* START: resume the group, which was frozen under an earlier epoch (rule 43) */
+        bool early; /* STOP: remove the addresses and report the release before stopping the rest (rule 45) */
 };
 
 /* The types of logged events. Each type has a stable name that scripts may rely on. */
@@ -476,6 +481,8 @@ void cluster_state_to_save(struct cluster *c, struct cluster_state *ret_state, u
 int cluster_reconfigure(struct cluster *c, const struct cluster_settings *settings);
 /* Returns whether any part of the group with this ID (not index) may be running on this node. */
 bool cluster_holds(const struct cluster *c, uint32_t group);
+/* Returns whether this node only keeps the frozen processes of the group with this index, for a failback. */
+bool cluster_parks(const struct cluster *c, uint8_t group);
 
 /* --- Queries for `haven status` and `haven explain` --- */
 
@@ -582,7 +589,7 @@ struct timing cluster_timing(const struct cluster *c); /* in effect; may differ 
 struct cluster_pace {
         bool chosen; /* false: the timing is not tuned, and the other fields are meaningless */
         span least;
-        span needs;   /* the shortest `dead` that the measured delays allow */
+        span needs;   /* the shortest `dead` that the measured delays and restart times allow */
         span without; /* the same as `needs`, if the worst source of delay were removed */
         uint8_t at;   /* the node that measured the worst delay */
         struct pace_view worst;

@@ -276,6 +276,8 @@ static bool quorum(struct cluster *c, bool own, bool real)
          * cluster, which needs a majority of the nodes (rule 20). */
         if (votes_suffice(c, nodes, arbiter && c->state.document.voters != 0))
                 return true;
+        if (instant_before(c->now, c->listen_until))
+                return false;
         return !instant_before(c->arbiter_granted, c->campaign_began) &&
                votes_suffice_with_weak(c, nodes, c->timing.election);
 }

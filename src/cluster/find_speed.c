@@ -10,7 +10,7 @@ _Static_assert(PACE_LINKS == CLUSTER_LINKS_MAX, "each link is a source");
 
 #define BREATH    span_ms(1) /* shorter delays are ignored, because this is the timer resolution */
 #define BEGINNING span_s(5)  /* delays are ignored for this long after either haven-core has started */
-#define OUTAGE    span_s(1)  /* longer delays are outages, which no tuned timeout could cover */
+#define OUTAGE    span_s(1)  /* longer delays are left to restart_cost.c */
 #define SAY_EVERY span_s(1)
 #define CALM      6         /* rounds without a change before `dead` may be lowered */
 #define MEANWHILE span_s(2) /* how long peers may still use the previous, longer heartbeat interval */
@@ -251,6 +251,9 @@ struct cluster_pace cluster_pace(const struct cluster *c)
 
         all.needs = pace_shortest(all.worst.needs, all.least, PACE_MOST, all_repeat(c));
         all.without = pace_shortest(all.worst.without, all.least, PACE_MOST, all_repeat(c));
+        span limit = cluster_restart_limit(c).dead;
+        all.needs = span_max(all.needs, limit);
+        all.without = span_max(all.without, limit);
         return all;
 }
 
@@ -306,19 +309,24 @@ void pacing_govern(struct cluster *c)
         bool calm =
                 done && !p.worst.young &&
                 instant_reached(c->now, instant_add(g->changed, span_times(c->settings->pace_round, CALM)));
-        span before = g->dead,
-             dead = pace_choose(before, p.worst.needs, calm, p.least, PACE_MOST, all_repeat(c));
+        struct restart_limit limit = cluster_restart_limit(c);
+        span before = g->dead, dead = pace_choose(before, p.worst.needs, calm, span_max(p.least, limit.dead),
+                                                  span_max(PACE_MOST, limit.dead), all_repeat(c));
         if (dead.us == before.us)
                 return;
         g->dead = dead;
         g->changed = c->now;
-        source_text(c, &p, why);
+        if (dead.us == limit.dead.us)
+                cluster_restart_limit_text(c, &limit, why, sizeof(why));
+        else if (p.worst.late.us)
+                source_text(c, &p, why);
+        else
+                snprintf(why, sizeof(why), "no heartbeat delay was observed");
+        bool low = dead.us < before.us && dead.us != limit.dead.us && p.worst.late.us;
         note(c, NOTE_TIMING, CODE_TIMING_TUNED, "",
              "failure timeout (setting 'dead') automatically changed from %s to %s: %s%s",
              duration_exact(before, from), duration_exact(dead, to),
-             dead.us < before.us && p.worst.late.us ? "heartbeat delays are low; in the worst recent case, "
-                                                    : "",
-             p.worst.late.us ? why : "no heartbeat delay was observed");
+             low ? "heartbeat delays are low; in the worst recent case, " : "", why);
 }
 
 struct timing timing_wanted(const struct cluster *c)

@@ -107,6 +107,15 @@ static bool settled(const struct cluster *c, const struct cluster_group *g, uint
         return p->up && instant_reached(c->now, instant_add(p->up_since, wait));
 }
 
+/* Returns whether the group, or one that runs with it, has recently been disturbed on the node too often. */
+static bool flaps(const struct cluster *c, uint8_t g, uint8_t node)
+{
+        for (uint64_t unit = c->settings->group[g].with | 1ULL << g; unit; unit &= unit - 1)
+                if (flapping_delays_failback(c, (uint8_t)__builtin_ctzll(unit), node))
+                        return true;
+        return false;
+}
+
 void placement_ask(const struct cluster *c, struct placement_query *ret_query)
 {
         struct placement_query *q = ret_query;
@@ -124,7 +133,7 @@ void placement_ask(const struct cluster *c, struct placement_query *ret_query)
                 q->settled[g] = 0;
                 for (uint8_t i = 0; i < c->settings->node_count; i++) {
                         q->place[g][i] = (uint8_t)(node[i] == PLACE_FIT ? place_of(c, g, a, i) : node[i]);
-                        q->settled[g] |= (uint64_t)settled(c, group, i) << i;
+                        q->settled[g] |= (uint64_t)(settled(c, group, i) && !flaps(c, g, i)) << i;
                 }
         }
 }

@@ -1,4 +1,4 @@
-/* Freezes and resumes the groups of this node (freeze.h; docs/rules.md, rules 40 to 42). */
+/* Freezes and resumes the groups of this node (freeze.h; docs/rules.md, rules 40 to 45). */
 #include "cluster/freeze.h"
 
 #include "base/duration.h"
@@ -77,15 +77,15 @@ bool freeze_begin(struct cluster *c, uint8_t g, const char *why)
 bool freeze_begin_for_move(struct cluster *c, uint8_t g)
 {
         return instant_before(c->now, c->tenure[g].freezing.disconnected_until) &&
-               freeze_allows_handback(&c->settings->group[g]) &&
-               freeze_begin(c, g, "the node has lost its network connection");
+               freeze_allows_handback(c, g) && freeze_begin(c, g, "the node has lost its network connection");
 }
 
 void freeze_event(struct cluster *c, uint8_t g, const struct cluster_event *event)
 {
         struct tenure *t = &c->tenure[g];
 
-        if (t->freezing.phase == FREEZE_NONE || !epoch_equal(t->epoch, event->epoch))
+        if (is_parked(c, g) ? event->yes
+                            : t->freezing.phase == FREEZE_NONE || !epoch_equal(t->epoch, event->epoch))
                 return;
         if (event->yes) {
                 t->freezing.phase = FREEZE_DONE;
@@ -94,7 +94,18 @@ void freeze_event(struct cluster *c, uint8_t g, const struct cluster_event *even
         }
         note(c, NOTE_GROUP_STOPPED, CODE_FREEZE_FAILED, c->settings->group[g].name,
              "cannot keep the group frozen: %s; stopping the group instead", event->text ? event->text : "");
-        tenure_stop(c, g, "the group could not be kept frozen");
+        (is_parked(c, g) ? park_stop : tenure_stop)(c, g, "the group could not be kept frozen");
+}
+
+/* Returns whether this node lacks the network for the group, or for one that runs with it. */
+static bool is_disconnected(const struct cluster *c, uint8_t g)
+{
+        for (uint64_t unit = freeze_unit(c, g); unit; unit &= unit - 1) {
+                const struct tenure *t = &c->tenure[__builtin_ctzll(unit)];
+                if (t->unable && !t->files)
+                        return true;
+        }
+        return false;
 }
 
 void freeze_track(struct cluster *c, uint8_t g, const struct assignment *a)
@@ -103,7 +114,7 @@ void freeze_track(struct cluster *c, uint8_t g, const struct assignment *a)
 
         /* The move that the loss of the network causes can begin and end after the network is back. */
         bool moves = a && is_self(c, a->from) && instant_before(c->now, t->freezing.disconnected_until);
-        if (t->hold == HOLD_STARTED && (moves || (t->unable && !t->files)))
+        if (t->hold == HOLD_STARTED && (moves || is_disconnected(c, g)))
                 t->freezing.disconnected_until = instant_add(c->now, span_times(c->timing.dead, 2));
         if (t->hold == HOLD_STARTED)
                 t->freezing.unserved = (struct epoch){0};
@@ -121,6 +132,8 @@ enum freeze_phase freeze_reported(const struct cluster *c, uint8_t g)
 {
         const struct freezing *f = &c->tenure[g].freezing;
 
+        if (is_parked(c, g))
+                return FREEZE_DONE;
         if (epoch_none(f->unserved) || c->settings->group[g].freeze_timeout.us == 0)
                 return f->phase;
         const struct assignment *a = assigned(c, g);
@@ -136,6 +149,19 @@ bool freeze_refuses_handback(const struct cluster *c, uint8_t g, const struct as
         /* An owner that has kept running through a network partition does get the group back (rule 25). */
         struct hold owner = hold_on(c, a->owner, g);
         return freeze_is_reported(&owner) || owner.state == HOLD_STOPPING;
+}
+
+bool freeze_releases_early(const struct cluster *c, uint8_t g, const struct assignment *a)
+{
+        const struct cluster_group *group = &c->settings->group[g];
+
+        /* A group that this group depends on could otherwise stop here before this group has stopped. */
+        for (uint64_t left = group->after; left; left &= left - 1)
+                if (c->tenure[__builtin_ctzll(left)].hold != HOLD_NONE &&
+                    !c->settings->group[__builtin_ctzll(left)].everywhere)
+                        return false;
+        return group->freeze_timeout.us && !group->copies && !group->mirrors && a->owner != NODE_NONE &&
+               hold_on(c, a->owner, g).freeze == FREEZE_DONE;
 }
 
 bool freeze_covers_debts(const struct cluster *c, uint8_t g, const struct assignment *a)
@@ -163,7 +189,7 @@ static bool may_get_back(const struct cluster *c, uint8_t g, const struct assign
 {
         if (is_self(c, a->owner))
                 return epoch_equal(a->epoch, c->tenure[g].epoch);
-        return freeze_allows_handback(&c->settings->group[g]) && a->admin == GROUP_ENABLED &&
+        return (freeze_allows_handback(c, g) || a->owner == NODE_NONE) && a->admin == GROUP_ENABLED &&
                !c->state.document.member[c->settings->self].standby &&
                (a->wanted == NODE_NONE || is_self(c, a->wanted));
 }
@@ -172,33 +198,53 @@ static bool needed_group_stops(const struct cluster *c, uint8_t g)
 {
         for (uint64_t left = c->settings->group[g].with | c->settings->group[g].after; left;
              left &= left - 1) {
-                enum hold_state hold = c->tenure[__builtin_ctzll(left)].hold;
-                if (hold == HOLD_STOPPING || hold == HOLD_STUCK)
+                uint8_t other = (uint8_t)__builtin_ctzll(left);
+                enum hold_state hold = c->tenure[other].hold;
+                if ((hold == HOLD_STOPPING || hold == HOLD_STUCK) && !is_parked(c, other))
                         return true;
         }
         return false;
 }
 
-/* Returns why the frozen group must be stopped, or NULL. */
-static const char *stop_reason(const struct cluster *c, uint8_t g, const struct assignment *a)
+const char *freeze_end_reason(struct cluster *c, uint8_t g)
 {
         const struct freezing *f = &c->tenure[g].freezing;
 
         if (c->leaving)
                 return "havend is shutting down";
-        if (is_taken_over(c, g))
-                return "another node has taken over the group";
-        if (!a || !may_get_back(c, g, a))
-                return "the group is no longer assigned to this node";
         if (needed_group_stops(c, g))
                 return "a group that it depends on is being stopped on this node";
         if (instant_reached(c->now, instant_add(f->since, c->settings->group[g].freeze_timeout)))
                 return "the group has been frozen for too long (setting 'freeze-timeout')";
         if (f->phase == FREEZE_PENDING && instant_reached(c->now, instant_add(f->since, PENDING_TIMEOUT)))
                 return "the group could not be frozen in time";
-        if (instant_reached(c->now, instant_add(f->ready_since, DECISION_TIMEOUT)))
+        return restart_with_frozen_reason(c, g);
+}
+
+/* Returns why the frozen group cannot be resumed under its epoch, or NULL. */
+static const char *epoch_end_reason(const struct cluster *c, uint8_t g, const struct assignment *a)
+{
+        if (is_taken_over(c, g))
+                return "another node has taken over the group";
+        if (!a || !may_get_back(c, g, a))
+                return "the group is no longer assigned to this node";
+        if (instant_reached(c->now, instant_add(c->tenure[g].freezing.ready_since, DECISION_TIMEOUT)))
                 return "the cluster leader has not allowed this node to resume the frozen group";
         return NULL;
+}
+
+/* Parks or stops the frozen group if it cannot be resumed under its epoch. Returns whether that is the case. */
+static bool end_epoch(struct cluster *c, uint8_t g, const struct assignment *a)
+{
+        const char *ended = epoch_end_reason(c, g, a), *must_stop = freeze_end_reason(c, g);
+
+        if (!ended && !must_stop)
+                return false;
+        if (must_stop || !park_is_useful(c, g))
+                tenure_stop(c, g, ended ? ended : must_stop);
+        else if (c->tenure[g].freezing.phase == FREEZE_DONE)
+                park_begin(c, g);
+        return true;
 }
 
 /* Returns whether only the leader's decision is missing for the group to resume. */
@@ -238,12 +284,8 @@ void freeze_settle(struct cluster *c, uint8_t g, const struct assignment *a)
 
         if (!ready)
                 t->freezing.ready_since = c->now;
-        const char *why = stop_reason(c, g, a);
-        if (why) {
-                tenure_stop(c, g, why);
+        if (end_epoch(c, g, a))
                 return;
-        }
-        restart_with_settle(c, g);
         if (!ready || t->freezing.phase != FREEZE_DONE || !may_resume(c, a) || tenure_start_obstacle(c, g, a))
                 return;
         if (instant_before(c->now, instant_add(t->freezing.resumed, RESUME_INTERVAL)))

@@ -7,11 +7,12 @@
 #pragma once
 
 #include "cluster/brain.h"
+#include "cluster/park.h"
 
-/* Returns whether the report is about a group that is frozen or is being frozen. */
+/* Returns whether the report is about a group that is frozen or is being frozen, and is not parked. */
 static inline bool freeze_is_reported(const struct hold *h)
 {
-        return h->freeze == FREEZE_PENDING || h->freeze == FREEZE_DONE;
+        return h->state >= HOLD_STARTING && (h->freeze == FREEZE_PENDING || h->freeze == FREEZE_DONE);
 }
 
 /* Returns whether the group is going back from a successor (`from`) to the owner of an earlier epoch. */
@@ -20,13 +21,22 @@ static inline bool freeze_is_handback(const struct assignment *a)
         return a->from != NODE_NONE && a->owner != NODE_NONE && epoch_compare(a->epoch, a->from_epoch) < 0;
 }
 
-/* Returns whether the group can go back to a frozen owner after another node has begun to start it. That is
- * impossible with replicated data or files, because the start promotes the other node's copy. It is also
- * ruled out if the group must move or restart together with another one. */
-static inline bool freeze_allows_handback(const struct cluster_group *group)
+/* Returns the group and the groups that must run on the same node. */
+static inline uint64_t freeze_unit(const struct cluster *c, uint8_t g)
 {
-        return group->freeze_timeout.us && !group->copies && !group->mirrors && !group->with &&
-               !group->restart_with;
+        return c->settings->group[g].with | 1ULL << g;
+}
+
+/* Returns whether the group can go back to a frozen owner after another node has begun to start it. That is
+ * impossible with replicated data or files, because the start promotes the other node's copy. Groups that run
+ * together go back under new epochs (rule 44). */
+static inline bool freeze_allows_handback(const struct cluster *c, uint8_t g)
+{
+        const struct cluster_group *group = &c->settings->group[g];
+
+        if (freeze_unit(c, g) != 1ULL << g)
+                return park_is_possible(c, g);
+        return group->freeze_timeout.us && !group->copies && !group->mirrors;
 }
 
 /* --- freeze.c: the groups of this node --- */
@@ -39,8 +49,13 @@ bool freeze_begin(struct cluster *c, uint8_t g, const char *why);
 /* Like freeze_begin(), for the source of a move. The group is frozen only if the move is due to a loss of this
  * node's network. */
 bool freeze_begin_for_move(struct cluster *c, uint8_t g);
-/* Resumes or stops a frozen group when the time has come. `a` may be NULL. */
+/* Resumes, parks or stops a frozen group when the time has come. `a` may be NULL. */
 void freeze_settle(struct cluster *c, uint8_t g, const struct assignment *a);
+/* Returns why a frozen or parked group must be stopped whatever its assignment is, or NULL. */
+const char *freeze_end_reason(struct cluster *c, uint8_t g);
+/* Returns whether this node, as the source of a move, reports the release as soon as the addresses are removed,
+ * because the target only has to resume the group (rule 45). */
+bool freeze_releases_early(const struct cluster *c, uint8_t g, const struct assignment *a);
 /* Updates the group's `struct freezing`. Called in every step, before the group is started. `a` may be NULL. */
 void freeze_track(struct cluster *c, uint8_t g, const struct assignment *a);
 /* Returns the value for `freeze` in this node's report on the group. */
@@ -56,6 +71,8 @@ void freeze_event(struct cluster *c, uint8_t g, const struct cluster_event *even
 
 /* Records that the present epoch of `a` is the first one that can start after the epoch `former`. */
 void freeze_record_successor(struct cluster *c, uint8_t g, const struct assignment *a, struct epoch former);
+/* Returns what a new leader still knows about the group from an earlier term of its own. */
+struct handback freeze_inherited(const struct cluster *c, uint8_t g);
 /* Returns whether the source of a move has frozen the group and cannot resume it, so the target may start. */
 bool freeze_source_is_frozen(const struct cluster *c, uint8_t g, const struct assignment *a);
 /* Returns whether `from` must stay in the entry, because the frozen owner would otherwise resume the group

@@ -331,7 +331,7 @@ static void take_from_silent(struct cluster *c, uint8_t g, uint8_t to, enum plac
         freeze_record_successor(c, g, a, former);
 }
 
-static void move(struct cluster *c, uint8_t g, uint8_t to, enum placement_reason why)
+void govern_move(struct cluster *c, uint8_t g, uint8_t to, enum placement_reason why)
 {
         const struct assignment *now = assigned(c, g);
 
@@ -511,12 +511,27 @@ static bool under_way(const struct cluster *c, uint64_t unit, uint8_t to)
         return false;
 }
 
+/* Returns whether an owner is starting a group of the unit by requests to a cloud provider. A failback must not
+ * interrupt that start, because the owner's request could complete after that of the next owner. */
+static bool starts_remotely(const struct cluster *c, uint64_t unit)
+{
+        for (; unit; unit &= unit - 1) {
+                uint8_t g = (uint8_t)__builtin_ctzll(unit), owner = assigned(c, g)->owner;
+                if (c->settings->group[g].remote_start && owner != NODE_NONE && peer_present(c, owner) &&
+                    hold_on(c, owner, g).state == HOLD_STARTING)
+                        return true;
+        }
+        return false;
+}
+
 /* Returns whether the unit may move to its target now. The groups that it must not share the node with, or
  * whose capacity it needs, must have left first. A unit that does not have to leave its node waits until all
  * of its groups can move. */
 static bool may_go(const struct cluster *c, const struct placement_query *q, uint64_t unit,
                    const struct placement *p)
 {
+        if (p->why == PLACEMENT_FAILBACK && starts_remotely(c, unit))
+                return false;
         return placement_room(q, unit, govern_groups_on(c, p->to) & ~unit, p->to, NULL) &&
                (must_leave(p->why) || !under_way(c, unit, p->to));
 }
@@ -541,7 +556,9 @@ static void place_group(struct cluster *c, const struct placement_query *q, uint
                  * it. */
                 to = NODE_NONE;
         if (idle) {
-                if (to != NODE_NONE && !wait_for_preferred(c, q, p))
+                /* A node that is still freezing the group may be about to get its epoch back. */
+                if (to != NODE_NONE && hold_on(c, to, g).freeze != FREEZE_PENDING &&
+                    !wait_for_preferred(c, q, p))
                         give(c, g, to, p->why);
         } else if (!peer_present(c, a->owner) && !released) {
                 if (p->why != PLACEMENT_WANTED && failover_is_delayed(c, g, a->owner))
@@ -549,10 +566,7 @@ static void place_group(struct cluster *c, const struct placement_query *q, uint
                 if (instant_reached(c->now, leases_over(c, a->owner)) && can_owe(a, a->owner))
                         take_from_silent(c, g, to, p->why);
         } else if (to != a->owner) {
-                /* A failback would restart a frozen group that may be about to be handed back. */
-                if (p->why != PLACEMENT_FAILBACK || to == NODE_NONE ||
-                    hold_on(c, to, g).freeze == FREEZE_NONE)
-                        move(c, g, to, p->why);
+                govern_move(c, g, to, p->why);
         } else if (released && !copies_pause(c, g, a)) {
                 /* The owner has released the group, for example after its lease expired or after a reboot.
                  * Issue a new epoch. */
@@ -569,6 +583,16 @@ void govern_place(struct cluster *c, uint8_t g, uint8_t to, enum placement_reaso
         place_group(c, NULL, g, &p, true);
 }
 
+static bool is_frozen_on(const struct cluster *c, uint64_t unit, uint8_t node)
+{
+        for (; unit; unit &= unit - 1) {
+                struct hold h = hold_on(c, node, (uint8_t)__builtin_ctzll(unit));
+                if (freeze_is_reported(&h))
+                        return true;
+        }
+        return false;
+}
+
 /* Places the groups of a unit, which either all move or all wait. */
 static void place_unit(struct cluster *c, const struct placement_query *q, uint64_t unit,
                        const struct placement *p)
@@ -578,6 +602,9 @@ static void place_unit(struct cluster *c, const struct placement_query *q, uint6
         if (wait_for_able(c, q, p))
                 return;
         if (on_failure_holds(c, unit, p->why))
+                return;
+        /* A failback would end the epoch of a frozen group that may be about to be handed back. */
+        if (p->why == PLACEMENT_FAILBACK && is_frozen_on(c, unit, p->to))
                 return;
         for (; unit; unit &= unit - 1)
                 place_group(c, q, (uint8_t)__builtin_ctzll(unit), p, now);

@@ -52,6 +52,7 @@ static void meet_incarnation(struct cluster *c, uint8_t from, struct incarnation
         p->result = (struct order_result){0};
         p->speak = true;
         pacing_forget(p);
+        restart_cost_forget(p);
         if (rebooted) {
                 p->heard = INSTANT_LONG_AGO;
                 p->is = (struct peer_facts){0};
@@ -105,9 +106,12 @@ static void read_group_facts(struct cluster *c, const struct message *m)
                 struct group_facts *is = &c->facts[g][m->from];
                 if (is->hold.state >= HOLD_STARTING && m->hold[i].state == HOLD_NONE)
                         announce(c, (uint8_t)g);
+                if (!epoch_equal(is->hold.sealed, m->hold[i].sealed))
+                        is->sealed_at = c->now;
                 is->knows = true;
                 is->unable = m->unable >> i & 1;
                 is->hold = m->hold[i];
+                flapping_track(c, (uint8_t)g, m->from, is->unable, is->hold.state >= HOLD_STARTING);
         }
         for (uint8_t i = 0; i < m->copy_count; i++) {
                 int g = group_index(c, m->copy[i].group);
@@ -186,6 +190,7 @@ void hear_message(struct cluster *c, const struct message *m, uint8_t link)
                 meet_incarnation(c, from, m->incarnation);
         p->heard_seq = m->seq;
         pacing_heard(c, m, link);
+        restart_cost_heard(c, m);
         /* The peer is running, even if it receives nothing from this node. */
         p->heard_at_all = p->silent_from = c->now;
         c->promise.heard |= 1ULL << from;

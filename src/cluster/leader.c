@@ -3,6 +3,7 @@
  * that a quorum has stored. A follower acknowledges the leader's messages, and accepts its leases and its
  * replicated state. */
 #include "cluster/brain.h"
+#include "cluster/freeze.h"
 
 #include <assert.h>
 #include <string.h>
@@ -17,6 +18,7 @@ static void committed(struct cluster *c)
         assert(version_compare(c->committed.version, c->state.document.version) <= 0); /* rule 7 */
         document_copy(&c->committed, &c->state.document);
         c->state.committed = c->state.document.version;
+        c->commit_after = INSTANT_LONG_AGO; /* Whatever a new leader has inherited is now committed. */
         c->changed = true;
         save(c);
 }
@@ -230,7 +232,7 @@ void leader_begin(struct cluster *c)
                 c->peer[i].fencing.off_at = c->now;
         }
         for (uint8_t g = 0; g < c->settings->group_count; g++)
-                c->care[g] = (struct care){.refused_node = NODE_NONE};
+                c->care[g] = (struct care){.refused_node = NODE_NONE, .handback = freeze_inherited(c, g)};
         c->maintenance_since = c->now;
         note(c, NOTE_LEADER, CODE_LEADER_ELECTED, node_name(c, c->settings->self),
              "elected cluster leader (election %u)", c->state.term);

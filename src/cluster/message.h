@@ -202,6 +202,15 @@ struct pace_word {
         struct pace_view view;
 };
 
+/* The sender's report on groups that cannot be frozen (restart_cost.h). It is sent once a second. */
+struct restart_report {
+        bool present;
+        uint64_t unfreezable; /* bit i: the sender cannot freeze a resource of group i of its configuration */
+        uint32_t group;       /* text_id() of the slowest group that the sender runs and cannot freeze */
+        span cost;            /* the restart time of `group`; 0: no such group is slow */
+        span gap;             /* a heartbeat gap that the sender has seen repeatedly; 0: none */
+};
+
 struct message {
         uint8_t from;
         uint8_t to;
@@ -249,7 +258,8 @@ struct message {
         /* The amount by which failing health checks lower the sender's preference score. The sender remains
          * eligible. Older releases do not send this field. */
         uint16_t penalty;
-        struct pace_word pace; /* older releases do not send this field */
+        struct pace_word pace;         /* older releases do not send this field */
+        struct restart_report restart; /* older releases do not send this field */
         /* A lock that a program on the sender requests, and that is not in the sender's replicated state yet;
          * "" for none. Older releases do not send this field. */
         char lock[DOCUMENT_NAME];

@@ -19,7 +19,7 @@
 #define PACE_ARBITER (PACE_LINKS + 1) /* source of delay: a strong arbiter replied late */
 #define PACE_SOURCES (PACE_LINKS + 2)
 
-#define PACE_MOST  span_s(1)    /* the longest `dead` that tuning chooses */
+#define PACE_MOST  span_s(1)    /* the longest `dead` that delays justify; see also restart_cost.h */
 #define PACE_CHEAP span_ms(170) /* the shortest `dead` for which ten heartbeats a second suffice */
 
 #define PACE_ROUND  span_s(10) /* length of a round; only the worst delay of each round counts */

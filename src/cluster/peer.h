@@ -34,11 +34,20 @@ struct peer_facts {
         uint16_t penalty;
 };
 
-/* What the peer reported about one group. */
+/* The recent disturbances of one group on one node (flapping.c). */
+struct flapping {
+        bool disturbed;
+        uint8_t count;
+        instant changed; /* when `disturbed` last changed */
+};
+
+/* What the peer reported about one group. This node's own entry uses only `flapping`. */
 struct group_facts {
         bool knows, unable;
         struct hold hold;
+        instant sealed_at; /* when this node learned the present value of `hold.sealed` */
         struct copy copy;
+        struct flapping flapping;
 };
 
 /* The leader's local state for fencing one peer, in addition to the replicated state. */
@@ -101,7 +110,9 @@ struct peer {
         struct pace_view pace;
         instant stood_at; /* arrival of the peer's last delay report, which named the pause `stood` */
         span stood;
-        span wordless;               /* how long the peer has sent messages without a delay report */
-        instant pace_said, pace_due; /* times of this node's last and next delay report to the peer */
+        span wordless;                 /* how long the peer has sent messages without a delay report */
+        instant pace_said, pace_due;   /* times of this node's last and next delay report to the peer */
+        struct restart_report restart; /* the latest report of the peer's current incarnation */
+        instant restart_due;           /* time of this node's next such report to the peer */
         struct fencing fencing;
 };

@@ -46,6 +46,7 @@ static const char *const reason_texts[] = {
         [PLACEMENT_WAITS] = "no node is ready yet; the group starts on the first node that becomes ready",
         [PLACEMENT_NO_ROOM] = "no eligible node has capacity for it",
         [PLACEMENT_NOWHERE] = "no node can run the group",
+        [PLACEMENT_RESUMES] = "that node can resume the frozen group",
         [PLACEMENT_ASKED] = "a program on that node requested the lock",
 };
 

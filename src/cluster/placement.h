@@ -76,7 +76,8 @@ enum placement_reason {
         PLACEMENT_WAITS,      /* no node is ready yet; the group stays where it is, or has no owner */
         PLACEMENT_NO_ROOM,    /* every eligible node is full, or runs a group that must be kept apart */
         PLACEMENT_NOWHERE,
-        PLACEMENT_ASKED, /* for a lock: a program on that node requests it */
+        PLACEMENT_RESUMES, /* a failover is canceled (freeze_govern.c); never a result of placement */
+        PLACEMENT_ASKED,   /* for a lock: a program on that node requests it */
 };
 const char *placement_reason_text(enum placement_reason r);
 

@@ -10,6 +10,11 @@ bool restart_with_ready(const struct cluster *c, uint8_t provider);
 struct providers restart_with_providers(const struct cluster *c, uint8_t g);
 /* Stops the running group if it has to restart. */
 void restart_with_settle(struct cluster *c, uint8_t g);
+/* Returns why a frozen or parked group must be stopped instead of being resumed, or NULL. */
+const char *restart_with_frozen_reason(struct cluster *c, uint8_t g);
+/* Records that the provider, which was frozen in the epoch `was`, resumes in the epoch `is`. A dependent that was
+ * frozen with it, and has no other provider, then needs no restart. */
+void restart_with_continues(struct cluster *c, uint8_t provider, struct epoch was, struct epoch is);
 /* Returns whether a planned stop of the provider must wait for a dependent. */
 bool restart_with_delays_stop(const struct cluster *c, uint8_t provider);
 void restart_with_announce(struct cluster *c, uint8_t provider);

@@ -5,6 +5,7 @@
  * node does not stop a dependent merely because it cannot reach the provider's node. No safety rule depends
  * on this file. */
 #include "cluster/brain.h"
+#include "cluster/freeze.h"
 #include "cluster/policies.h"
 
 /* The node and the epoch in which a provider with a single owner is running. */
@@ -64,9 +65,19 @@ static bool is_down(const struct cluster *c, uint8_t provider)
         return after_uses_local(c, provider) && is_down_on(c, c->settings->self, provider);
 }
 
+/* Returns whether the provider is about to be frozen, because it is moving away from a node without a network. */
+static bool is_cut_off(const struct cluster *c, uint8_t provider)
+{
+        const struct assignment *a = assigned(c, provider);
+
+        return a && a->from != NODE_NONE && peer_holds(c, a->from, provider, a->from_epoch) &&
+               fitness(c, provider, a->from) == PLACE_UNABLE && freeze_allows_handback(c, provider) &&
+               freeze_is_supported(c);
+}
+
 bool restart_with_ready(const struct cluster *c, uint8_t provider)
 {
-        if (is_down(c, provider))
+        if (is_down(c, provider) || is_cut_off(c, provider))
                 return false;
         if (c->settings->group[provider].everywhere)
                 return true;
@@ -78,6 +89,11 @@ bool restart_with_ready(const struct cluster *c, uint8_t provider)
 static uint64_t mix(uint64_t digest, uint64_t value)
 {
         return (digest ^ value) * 1099511628211ULL + 1;
+}
+
+static uint64_t mix_epoch(uint64_t digest, struct epoch e)
+{
+        return mix(digest, (uint64_t)e.term << 32 | e.n);
 }
 
 struct providers restart_with_providers(const struct cluster *c, uint8_t g)
@@ -92,7 +108,7 @@ struct providers restart_with_providers(const struct cluster *c, uint8_t g)
                 if (s.node == NODE_NONE)
                         return (struct providers){0};
                 p.groups = mix(p.groups, c->settings->group[provider].id);
-                p.epochs = mix(p.epochs, (uint64_t)s.epoch.term << 32 | s.epoch.n);
+                p.epochs = mix_epoch(p.epochs, s.epoch);
         }
         return p;
 }
@@ -141,6 +157,40 @@ void restart_with_settle(struct cluster *c, uint8_t g)
                 tenure_stop(c, g, why);
 }
 
+const char *restart_with_frozen_reason(struct cluster *c, uint8_t g)
+{
+        /* A provider that was frozen together with the dependent may resume too, so its failover proves nothing
+         * yet. The dependent cannot resume before the provider has (setting `after`). */
+        for (uint64_t left = c->settings->group[g].restart_with; left; left &= left - 1) {
+                uint8_t provider = (uint8_t)__builtin_ctzll(left);
+                const struct tenure *t = &c->tenure[provider];
+                bool freezes_next = t->hold == HOLD_STARTED && is_moving_away(c, provider);
+                if (freezes_next || t->freezing.phase != FREEZE_NONE || t->freezing.resuming ||
+                    is_parked(c, provider))
+                        return NULL;
+        }
+        return restart_reason(c, g);
+}
+
+void restart_with_continues(struct cluster *c, uint8_t provider, struct epoch was, struct epoch is)
+{
+        for (uint8_t g = 0; g < c->settings->group_count; g++) {
+                struct providers *known = &c->tenure[g].providers;
+                if (c->settings->group[g].restart_with == 1ULL << provider &&
+                    known->epochs == mix_epoch(0, was))
+                        known->epochs = mix_epoch(0, is);
+        }
+}
+
+/* Returns a bit for the state of the group on the node. A frozen group has the bit FROZEN instead. */
+#define FROZEN (1U << 31)
+static unsigned state_bit(const struct cluster *c, uint8_t node, uint8_t g)
+{
+        struct hold h = hold_on(c, node, g);
+
+        return h.freeze == FREEZE_DONE && h.state == HOLD_STARTING ? FROZEN : 1U << h.state;
+}
+
 /* Returns whether a dependent is in one of the `states` (a mask). Nodes with a different configuration are
  * skipped, because they might lack the setting. */
 static bool has_dependent_in(const struct cluster *c, uint8_t provider, unsigned states)
@@ -150,7 +200,7 @@ static bool has_dependent_in(const struct cluster *c, uint8_t provider, unsigned
                         continue;
                 for (uint8_t i = 0; i < c->settings->node_count; i++)
                         if (peer_present(c, i) && !cluster_config_differs(c, i) &&
-                            !is_unmanaged_on(c, g, i) && states & 1U << hold_on(c, i, g).state)
+                            !is_unmanaged_on(c, g, i) && states & state_bit(c, i, g))
                                 return true;
         }
         return false;
@@ -172,10 +222,10 @@ bool restart_with_delays_stop(const struct cluster *c, uint8_t provider)
 void restart_with_announce(struct cluster *c, uint8_t provider)
 {
         struct tenure *t = &c->tenure[provider];
-        bool announces =
-                (t->hold == HOLD_STARTED || (t->hold == HOLD_STARTING && t->adopted)) &&
-                (t->restarting || (t->announces_restart && !c->settings->group[provider].everywhere &&
-                                   has_dependent_in(c, provider, 1U << HOLD_STARTING | 1U << HOLD_STARTED)));
+        bool announces = (t->hold == HOLD_STARTED || (t->hold == HOLD_STARTING && t->adopted)) &&
+                         (t->restarting ||
+                          (t->announces_restart && !c->settings->group[provider].everywhere &&
+                           has_dependent_in(c, provider, 1U << HOLD_STARTING | 1U << HOLD_STARTED | FROZEN)));
 
         c->changed |= announces != t->announces_restart;
         t->announces_restart = announces;

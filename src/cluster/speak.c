@@ -288,6 +288,7 @@ void cluster_speak(struct cluster *c, instant now, uint8_t to, struct message *r
         say_grant(c, now, to, &m->grant);
         m->readmits = m->leads && !peer_counts(c, to) && instant_before(now, c->lead_lease_end);
         pacing_say(c, now, to, &m->pace);
+        restart_cost_say(c, now, to, &m->restart);
         say_order(c, to, m);
         say_document(c, now, to, m);
         next_beat(c, now, to);

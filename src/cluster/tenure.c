@@ -6,7 +6,8 @@
  *
  * An epoch is sealed before its stop begins, and is never started again (rule 12). When its lease expires,
  * the node stops or freezes its groups, whatever the replicated state says, unless the node is detached (rule
- * 39). A frozen group is in the state STARTING (freeze.h). */
+ * 39). A frozen group is in the state STARTING (freeze.h). A parked group goes from STOPPING to WARM
+ * (park.h). */
 #include "cluster/tenure.h"
 
 #include "cluster/migration.h"
@@ -32,13 +33,17 @@ static const unsigned next_holds[] = {
                           TO(HOLD_STUCK) | TO(HOLD_NONE),
         [HOLD_STARTED] = TO(HOLD_STARTING) | TO(HOLD_FAILED) | TO(HOLD_STOPPING) | TO(HOLD_STUCK),
         [HOLD_FAILED] = TO(HOLD_STOPPING) | TO(HOLD_STUCK),
-        [HOLD_STOPPING] = TO(HOLD_STUCK) | TO(HOLD_NONE),
+        [HOLD_STOPPING] = TO(HOLD_STUCK) | TO(HOLD_NONE) | TO(HOLD_WARM), /* WARM: only if parked */
         [HOLD_STUCK] = TO(HOLD_STUCK) | TO(HOLD_NONE),
 };
 
 void tenure_set_hold(struct cluster *c, uint8_t g, enum hold_state hold)
 {
         assert(next_holds[c->tenure[g].hold] & TO(hold));
+        restart_cost_track(c, g, hold);
+        assert(c->tenure[g].hold != HOLD_STOPPING || hold != HOLD_WARM || is_parked(c, g));
+        if (hold != HOLD_WARM && (hold != HOLD_STOPPING || c->tenure[g].hold == HOLD_WARM))
+                c->tenure[g].freezing.parked = (struct epoch){0};
         c->tenure[g].hold = hold;
         if (hold != HOLD_STARTING) {
                 c->tenure[g].freezing.phase = FREEZE_NONE;
@@ -110,7 +115,7 @@ void tenure_seal(struct tenure *t, struct epoch epoch)
         t->start_failed = t->refused = t->ended = false;
 }
 
-void tenure_stop(struct cluster *c, uint8_t g, const char *why)
+static struct cluster_action *stop(struct cluster *c, uint8_t g, const char *why)
 {
         struct tenure *t = &c->tenure[g];
 
@@ -123,7 +128,12 @@ void tenure_stop(struct cluster *c, uint8_t g, const char *why)
         migration_stopping(c, g);
         /* The stop is deferred while a migrated resource may still arrive (rule 37). */
         t->unasked = t->migration.expects;
-        act(c, t->unasked ? ACTION_STOP_LATER : ACTION_STOP, g, t->epoch, false);
+        return act(c, t->unasked ? ACTION_STOP_LATER : ACTION_STOP, g, t->epoch, false);
+}
+
+void tenure_stop(struct cluster *c, uint8_t g, const char *why)
+{
+        (void)stop(c, g, why);
 }
 
 void lease_expire(struct cluster *c)
@@ -300,11 +310,14 @@ static void start(struct cluster *c, uint8_t g, const struct assignment *a)
         t->start_failed = t->refused = t->ended = t->adopted = false;
         t->providers = restart_with_providers(c, g);
         t->migration.phase = MIGRATION_NONE;
+        bool parked = is_parked(c, g);
+        if (parked)
+                park_resume(c, g);
         tenure_set_hold(c, g, HOLD_STARTING);
         copies_begin(c, g);
         /* Probe the addresses first, because another host may be using them. This is unnecessary in a
          * switchover whose old owner has confirmed its stop. */
-        act(c, ACTION_START, g, t->epoch, !handed_over);
+        act(c, ACTION_START, g, t->epoch, !handed_over)->parked = parked;
 }
 
 void tenure_start(struct cluster *c, uint8_t g, struct epoch epoch)
@@ -346,10 +359,11 @@ const char tenure_moving_away[] = "the group is moving to another node";
 
 static void hand_over(struct cluster *c, uint8_t g, const struct assignment *a)
 {
+        const char *why = a->owner == NODE_NONE ? "the cluster leader told this node to stop the group"
+                                                : tenure_moving_away;
+
         if (!freeze_begin_for_move(c, g))
-                tenure_stop(c, g,
-                            a->owner == NODE_NONE ? "the cluster leader told this node to stop the group"
-                                                  : tenure_moving_away);
+                stop(c, g, why)->early = freeze_releases_early(c, g, a);
 }
 
 static void settle_held(struct cluster *c, uint8_t g, const struct assignment *a)
@@ -428,6 +442,26 @@ static void track_conflict(struct cluster *c, uint8_t g, const struct assignment
                 t->conflict = h.refused;
 }
 
+/* Makes a parked group the warm part of a new assignment. The node first waits until the leader has recorded the
+ * release of the earlier epoch, because only a report of HOLD_NONE proves that release. */
+static void settle_parked(struct cluster *c, uint8_t g, const struct assignment *a)
+{
+        struct tenure *t = &c->tenure[g];
+        struct epoch epoch;
+
+        park_settle(c, g);
+        if (!is_parked(c, g) || t->hold != HOLD_STOPPING || !a)
+                return;
+        struct epoch sealed = t->sealed;
+        tenure_seal_unheld(c, g, a);
+        c->changed |= !epoch_equal(sealed, t->sealed);
+        if (!have_lease(c) || !to_start(c, g, &epoch) || owes_itself(c, a) || is_self(c, a->from))
+                return;
+        t->epoch = epoch;
+        t->warm_ready = true;
+        tenure_set_hold(c, g, HOLD_WARM);
+}
+
 static void settle_group(struct cluster *c, uint8_t g)
 {
         const struct assignment *a = assigned(c, g);
@@ -437,6 +471,10 @@ static void settle_group(struct cluster *c, uint8_t g)
         track_conflict(c, g, a);
         maintenance_track(c, g);
         freeze_track(c, g, a);
+        flapping_track(c, g, c->settings->self, t->unable || !have_lease(c),
+                       t->hold >= HOLD_STARTING && !epoch_none(t->epoch) && !is_parked(c, g));
+        if (is_parked(c, g))
+                settle_parked(c, g, a);
         switch (t->hold) {
         case HOLD_NONE:
                 if (!a)
@@ -459,6 +497,8 @@ static void settle_group(struct cluster *c, uint8_t g)
                                 c, g,
                                 waits_for_storage(c, g)
                                         ? "the move to this node was canceled, because the node has no access to the storage"
+                                : c->settings->group[g].remote_start
+                                        ? "the move to this node was canceled, because this node is not ready to run the group"
                                 : t->unable && !has_copies(c, g)
                                         ? "the move to this node was canceled, because the group's files here are missing or out of date"
                                         : "the move to this node was canceled, because the replica on this node has not caught up with the primary");

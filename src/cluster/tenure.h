@@ -1,4 +1,4 @@
-/* Declarations that only tenure.c and tenure_event.c share. */
+/* Declarations that only tenure.c, tenure_event.c and park.c share. */
 #pragma once
 
 #include "cluster/brain.h"

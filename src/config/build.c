@@ -159,16 +159,16 @@ static void take_address(struct tree *t, const struct entry *e, struct config_re
                              e->title ? e->title : "");
 }
 
-/* Parses the title of a `realserver` resource, which is a host address for the loopback interface. */
+/* Parses the title of a `realserver` or `anycast` resource, which is a host address for the loopback interface. */
 static void take_virtual(struct tree *t, const struct entry *e, struct config_resource *r)
 {
         char text[IP_TEXT];
 
         if (!e->title || ip_parse(e->title, &r->ip) < 0) {
                 tree_mistake(t, e->place,
-                             "realserver '%s' is not a valid IP address; write it without a prefix length, "
+                             "%s '%s' is not a valid IP address; write it without a prefix length, "
                              "for example 10.0.0.111 or 2001:db8::111",
-                             e->title ? e->title : "");
+                             e->word, e->title ? e->title : "");
                 return;
         }
         r->prefix = (uint8_t)(8 * ip_size(&r->ip));
@@ -244,7 +244,7 @@ static void build_resource(struct tree *t, const struct entry *e, enum resource_
                 take_address(t, e, r);
         else if (kind == RESOURCE_SERVICE)
                 take_unit(t, e, r);
-        else if (kind == RESOURCE_REALSERVER)
+        else if (kind == RESOURCE_REALSERVER || kind == RESOURCE_ANYCAST)
                 take_virtual(t, e, r);
         else if (kind == RESOURCE_FILESYSTEM || kind == RESOURCE_MIRROR)
                 take_point(t, e, r);
@@ -256,6 +256,10 @@ static void build_resource(struct tree *t, const struct entry *e, enum resource_
                 set_words(t, e, e->word, NULL, &to);
         if (kind == RESOURCE_ADDRESS || kind == RESOURCE_DIRECTOR || kind == RESOURCE_REALSERVER)
                 r->start_timeout = r->stop_timeout = span_s(20);
+        if (kind == RESOURCE_ADDRESS && r->bgp.daemon && !r->device[0])
+                text_copy(r->device, sizeof(r->device), "lo");
+        if (r->provider.kind != PROVIDER_NONE)
+                r->start_timeout = r->provider.timeout;
         g->resource_count++;
 }
 

@@ -278,7 +278,8 @@ void build_watch(struct tree *t, const struct entry *e, struct config *c)
                 watch_service(t, child, w, c);
         }
         if (w->service_count == 0 && !t->cut_short)
-                tree_mistake(t, e->place, "watch %s has no service; add service NAME { check ... { } }",
+                tree_mistake(t, e->place,
+                             "watch %s: the section has no service; add service NAME { check ... { } }",
                              w->name);
         qsort(w->service, w->service_count, sizeof(*w->service), compare_services);
 }

@@ -20,9 +20,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-static const char *const resource_kinds[] = {"address",    "service",    "process", "script", "director",
-                                             "realserver", "postgresql", "mariadb", "ocf",    "filesystem",
-                                             "mirror",     "nfs",        "drbd",    "gluster"};
+static const char *const resource_kinds[] = {"address",    "service",    "process", "script",  "director",
+                                             "realserver", "postgresql", "mariadb", "ocf",     "filesystem",
+                                             "mirror",     "nfs",        "drbd",    "gluster", "anycast"};
 static const char *const arbiter_kinds[] = {"none", "ping", "disk", "fence", "witness", "etcd", "majority"};
 
 static const char *const alert_kinds[] = {"exec", "mail", "webhook", "mon", "journal"};
@@ -331,6 +331,7 @@ void config_free(struct config *c)
                         command_free(group->resource[i].mirror.exclude);
                         command_free(group->resource[i].mirror.on_change);
                         free(group->resource[i].parameter_place);
+                        provider_free(&group->resource[i].provider);
                         free_director(group->resource[i].director);
                 }
                 free(group->resource);
@@ -360,11 +361,13 @@ void config_free(struct config *c)
         }
         command_free(c->arbiter.endpoint);
         command_free(c->web.host);
+        command_free(c->gate_exclude);
         for (size_t i = 0; c->node && i < c->node_count; i++) {
                 for (size_t k = 0; c->node[i].check && k < c->node[i].check_count; k++)
                         check_done(&c->node[i].check[k]);
                 free(c->node[i].check);
                 command_free(c->node[i].attributes);
+                command_free(c->node[i].interfaces);
         }
         free(c->node);
         command_free(c->file);

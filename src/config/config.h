@@ -1,18 +1,20 @@
 /* The parsed and validated configuration, with all defaults filled in.
  *
  * A struct config is built, compared, replaced and freed as a whole. It does not change after config_load(),
- * except through config_arrange(). Nodes and groups are sorted by name, so that all nodes agree on every
- * index regardless of the order in the file. A group's nodes and resources keep the user's order. Lists of
- * strings are NULL-terminated, and an empty list may be NULL. */
+ * except through config_arrange() and config_localize(). Nodes and groups are sorted by name, so that all
+ * nodes agree on every index regardless of the order in the file. A group's nodes and resources keep the
+ * user's order. Lists of strings are NULL-terminated, and an empty list may be NULL. */
 #pragma once
 
 #include "base/instant.h"
 #include "base/ip.h"
 #include "base/route.h"
+#include "config/bgp.h"
 #include "config/check.h"
 #include "config/director.h"
 #include "config/mirror.h"
 #include "config/period.h"
+#include "config/provider.h"
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -57,6 +59,9 @@ struct config_node {
         size_t address_count;
         struct ip address[LINKS_MAX]; /* The i-th addresses of all nodes form one link. */
         char address_text[LINKS_MAX][IP_TEXT];
+        size_t local_count;         /* 0, or equal to `address_count`. */
+        struct ip local[LINKS_MAX]; /* Behind NAT, what the node itself has for each address (local.h). */
+        char **interfaces;          /* NAME=OWN-NAME strings (local.h). */
         /* Local addresses that select the interfaces for multicast and broadcast heartbeats. */
         size_t multicast_count;
         struct ip multicast[LINKS_MAX];
@@ -122,6 +127,7 @@ enum resource_kind {
         RESOURCE_NFS,
         RESOURCE_DRBD,
         RESOURCE_GLUSTER,
+        RESOURCE_ANYCAST,
         RESOURCE_KINDS
 };
 
@@ -170,9 +176,14 @@ struct config_resource {
         struct ip broadcast;    /* IPv4; family 0 derives it from the prefix. */
         span announce_interval; /* 0 disables periodic announcements. */
         int announce_repeat;
+        uint8_t mac[6];                 /* The virtual MAC address; all zeros for none. */
         struct route route[ROUTES_MAX]; /* Routes that move with the address and use it as source. */
         size_t route_count;
         int table; /* Routing table for these routes and for traffic from the address; 0 is the main table. */
+        struct config_provider provider; /* In a copy of this struct config_resource, only `kind` is set. */
+
+        /* For address and anycast. An anycast resource also uses `ip` and `prefix`. */
+        struct config_bgp bgp;
 
         /* For service: the systemd unit, with ".service" appended if necessary. */
         char unit[128];
@@ -185,6 +196,7 @@ struct config_resource {
         char **environment;  /* For process: NAME=VALUE strings. */
         span ready_after; /* For process: how long the process must have run before it counts as started. */
         char stop_signal[12]; /* For process: a name such as "TERM". */
+        bool resumable;       /* For process: it gets no HAVEN_EPOCH, and may resume under a later epoch. */
         enum script_style style;
 
         struct config_director *director; /* NULL for other resource types. */
@@ -506,6 +518,8 @@ struct config {
         struct ip multicast_group[2]; /* One for each address family in use. */
         int multicast_ttl;
         enum gate_wish gate;
+        char **gate_exclude;   /* Patterns for the interfaces that do not get the eBPF filter. */
+        bool no_nonlocal_bind; /* nonlocal-bind = no. */
         /* Extra delay before taking over a virtual IP from an unreachable node that might lack the eBPF
          * filter. */
         span ungated_wait;

@@ -1,6 +1,7 @@
 /* Compares two configurations section by section, and decides which changes a running cluster can reload. */
 #include "config/difference.h"
 
+#include "config/local.h"
 #include "config/ocf.h"
 #include "config/print_inside.h"
 #include "config/secret.h"
@@ -415,7 +416,7 @@ int config_difference(const struct config *old, const struct config *fresh, FILE
 static bool same_links(const struct config *a, const struct config_node *x, const struct config *b,
                        const struct config_node *y)
 {
-        static const char *const means[] = {"address", "multicast", "broadcast", "serial"};
+        static const char *const means[] = {"address", "local-address", "multicast", "broadcast", "serial"};
         struct target from = target_of(x, a), with = target_of(y, b);
         const struct word *w;
         bool same = true;
@@ -447,7 +448,8 @@ static bool same_end(const struct config *a, const struct config *b, int link, i
         const struct ip *x = config_link_ip(a, link, node), *y = config_link_ip(b, link, node);
 
         if (x && y)
-                return ip_equal(x, y);
+                return ip_equal(x, y) &&
+                       ip_equal(config_link_local_ip(a, link, node), config_link_local_ip(b, link, node));
         if (x || y || a->link[link].kind != LINK_SERIAL)
                 return !x && !y;
         const struct config_serial *s = config_link_serial(a, link, node, other),

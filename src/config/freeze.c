@@ -1,6 +1,8 @@
 /* Decides which groups and resources can be frozen (freeze.h). */
 #include "config/freeze.h"
 
+#include "base/text.h"
+
 enum freeze_method config_freeze_method(enum resource_kind kind)
 {
         switch (kind) {
@@ -16,20 +18,62 @@ enum freeze_method config_freeze_method(enum resource_kind kind)
         }
 }
 
-bool config_group_freezes(const struct config_group *g)
+/* Returns an obstacle that does not depend on one particular resource, or NULL. */
+static const char *group_obstacle(const struct config_group *g)
 {
         bool has_address = false, has_server = config_copy(g) != NULL;
 
-        if (g->freeze_timeout.us == 0 || g->everywhere || g->exclusive == EXCLUSIVE_DATA)
-                return false;
         for (size_t i = 0; i < g->resource_count; i++) {
-                enum freeze_method method = config_freeze_method(g->resource[i].kind);
-                if (method == FREEZE_IMPOSSIBLE)
-                        return false;
                 has_address |= g->resource[i].kind == RESOURCE_ADDRESS;
-                has_server |= method == FREEZE_BY_CGROUP;
+                has_server |= config_freeze_method(g->resource[i].kind) == FREEZE_BY_CGROUP;
         }
+        if (g->freeze_timeout.us == 0)
+                return "it has freeze-timeout = 0s";
+        if (g->everywhere)
+                return "it runs on all of its nodes (everywhere = yes)";
+        if (g->exclusive == EXCLUSIVE_DATA)
+                return "it has exclusive = data";
         /* Without a virtual IP, clients connect to the node's own address. They would wait for a frozen server
          * instead of being refused and trying the next node. */
-        return has_address && has_server;
+        if (!has_address)
+                return "it has no virtual IP";
+        return has_server ? NULL : "it has no service, process or database";
+}
+
+bool config_freeze_obstacle(const struct config_group *g, char *text, size_t size)
+{
+        for (size_t i = 0; i < g->resource_count; i++)
+                if (config_freeze_method(g->resource[i].kind) == FREEZE_IMPOSSIBLE) {
+                        text_format(text, size, "its resource %s is of type %s", g->resource[i].name,
+                                    resource_kind_name(g->resource[i].kind));
+                        return true;
+                }
+        const char *why = group_obstacle(g);
+        text_copy(text, size, why ? why : "");
+        return why != NULL;
+}
+
+bool config_group_freezes(const struct config_group *g)
+{
+        char why[256];
+
+        return !config_freeze_obstacle(g, why, sizeof(why));
+}
+
+bool config_sets_freeze_timeout(const struct config_group *g)
+{
+        return g->freeze_timeout.us != 0 && g->freeze_timeout.us != FREEZE_TIMEOUT_DEFAULT.us;
+}
+
+bool config_relies_on_freezing(const struct config_group *g)
+{
+        return config_sets_freeze_timeout(g) || (g->freeze_timeout.us != 0 && g->failover_delay.us != 0);
+}
+
+bool config_group_uses_epoch(const struct config_group *g)
+{
+        for (size_t i = 0; i < g->resource_count; i++)
+                if (g->resource[i].kind == RESOURCE_PROCESS && !g->resource[i].resumable)
+                        return true;
+        return false;
 }

@@ -4,6 +4,10 @@
 
 #include "config/config.h"
 
+#define FREEZE_TIMEOUT_DEFAULT span_s(45) /* as in words_group.c */
+#define FREEZE_WEAK_ARBITER_TEXT                                                                             \
+        "it has a database, and an arbiter of type ping or none cannot rule out split brain"
+
 /* What happens to a resource while its group is frozen. */
 enum freeze_method {
         FREEZE_IMPOSSIBLE,
@@ -15,3 +19,12 @@ enum freeze_method {
 enum freeze_method config_freeze_method(enum resource_kind kind);
 /* Returns whether the group is frozen when its node loses the lease. */
 bool config_group_freezes(const struct config_group *g);
+/* Returns whether the group's own settings or resources rule out freezing, and describes the cause in `text`. */
+bool config_freeze_obstacle(const struct config_group *g, char *text, size_t size);
+/* Returns whether `freeze-timeout` is neither 0s nor the default. The default does not count even if the file
+ * states it, because the printed form of a configuration states all defaults. */
+bool config_sets_freeze_timeout(const struct config_group *g);
+/* Returns whether the group's settings show that the user expects the group to be frozen. */
+bool config_relies_on_freezing(const struct config_group *g);
+/* Returns whether a process of the group gets HAVEN_EPOCH, which it may use as a fencing token. */
+bool config_group_uses_epoch(const struct config_group *g);

@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "config/judge_address.h"
+#include "config/judge_bgp.h"
 #include "config/judge_company.h"
 #include "config/judge_copies.h"
 #include "config/judge_director.h"
@@ -14,6 +15,8 @@
 #include "config/judge_mirrors.h"
 #include "config/judge_runs_in.h"
 #include "config/judge_watch.h"
+#include "config/local.h"
+#include "config/mac.h"
 #include "config/nfs.h"
 #include "config/ocf.h"
 
@@ -527,7 +530,7 @@ static bool has_web_address(const struct config_web *w, const struct config_node
 {
         for (size_t i = 0; i < w->address_count; i++)
                 for (size_t k = 0; k < n->address_count; k++)
-                        if (ip_equal(&w->address[i], &n->address[k]))
+                        if (ip_equal(&w->address[i], config_local_ip(n, &n->address[k])))
                                 return true;
         return false;
 }
@@ -584,6 +587,10 @@ void judge(struct tree *t, const struct config *c)
         for (size_t g = 0; g < c->group_count; g++)
                 judge_group(t, c, g);
         judge_address_links(t, c);
+        judge_bgp(t, c);
+        config_validate_local(t, c);
+        config_validate_macs(t, c);
+        provider_validate(t, c);
         judge_fences(t, c);
         judge_fence_targets(t, c);
         judge_copies(t, c);

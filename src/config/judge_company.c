@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "config/judge_failure.h"
+#include "config/judge_freeze.h"
 #include "config/judge_migration.h"
 #include "config/judge_reading.h"
 #include "config/judge_room.h"
@@ -199,7 +200,8 @@ static void judge_everywhere(struct tree *t, const struct config *c, const struc
                                 t, group->resource[i].place,
                                 "address %s: a virtual IP can be active on only one node, but group %s runs on "
                                 "all of its nodes (everywhere = yes); move the address to a separate group, and "
-                                "set with = {%s} in that group",
+                                "set with = {%s} in that group; in a routed network, use an 'anycast' resource "
+                                "to serve one address from all nodes",
                                 group->resource[i].name, group->name, group->name);
         if (group->exclusive == EXCLUSIVE_DATA)
                 tree_mistake(t, judge_place(t, group, "exclusive"),
@@ -239,6 +241,7 @@ void judge_company(struct tree *t, const struct config *c)
                         judge_everywhere(t, c, s, g);
                         judge_reading(t, c, s, g);
                         judge_failure(t, c, group);
+                        judge_freeze(t, c, s, g);
                         judge_migration(t, c, group);
                         judge_instances(t, c, group);
                 }

@@ -20,7 +20,7 @@ static const struct {
         {"group", "realserver"}, {"group", "postgresql"}, {"group", "mariadb"},
         {"group", "ocf"},        {"group", "filesystem"}, {"group", "mirror"},
         {"group", "nfs"},        {"root", "web"},         {"group", "drbd"},
-        {"group", "gluster"},
+        {"group", "gluster"},    {"group", "anycast"},
 };
 
 size_t sections_of(const char *section, const char *found[static WORDS_MAX])

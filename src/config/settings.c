@@ -57,8 +57,11 @@ static void set_group(const struct config *c, const struct config_group *from, s
         to->failback_after = from->failback_after;
         to->forgive_after = from->forgive_after;
         to->freeze_timeout = config_group_freezes(from) ? from->freeze_timeout : SPAN_ZERO;
+        to->uses_epoch = config_group_uses_epoch(from);
         to->failover_delay = from->failover_delay;
         to->mirrors = config_has_mirror(from, NULL);
+        for (size_t i = 0; i < from->resource_count; i++)
+                to->remote_start |= from->resource[i].provider.kind != PROVIDER_NONE;
         to->data = from->exclusive == EXCLUSIVE_DATA && !config_disks_shut_out(c, from);
         to->accept_split = from->accept_split;
         to->everywhere = from->everywhere;

@@ -4,6 +4,8 @@
 
 #include "base/text.h"
 #include "config/attributes.h"
+#include "config/local.h"
+#include "config/mac.h"
 #include "config/nfs.h"
 #include "config/ocf.h"
 #include "config/replicas.h"
@@ -82,8 +84,14 @@ static const struct word words[] = {
         {"cluster", "port", &type_port, .offset = CONFIG(port), .fallback = "694", .help = "UDP port"},
         {"cluster", "gate", &type_choice, .choices = gate_wishes, .offset = CONFIG(gate), .fallback = "try",
          .help = "whether an eBPF filter blocks the virtual IPs of a hung node"},
+        {"cluster", "gate-exclude", &type_gate_patterns, .list = true, .offset = CONFIG(gate_exclude),
+         .most = 64, .fallback = "", .at_first = "",
+         .help = "name patterns of interfaces that do not get the eBPF filter"},
         {"cluster", "ungated-wait", &type_span, .offset = CONFIG(ungated_wait), .most = 60 * SECOND,
          .fallback = "0s", .help = "extra failover delay for nodes without the eBPF filter (see gate)"},
+        {"cluster", "nonlocal-bind", &type_probe, .offset = CONFIG(no_nonlocal_bind), .fallback = "",
+         .at_first = "",
+         .help = "whether a starting service may bind to a virtual IP that is added after it; default: yes"},
 
         {"cluster", "multicast-group", &type_ips, .list = true, .offset = CONFIG(multicast_group),
          .count_offset = CONFIG(multicast_group_count), .most = 2, .fallback = "<239.255.6.94 and ff12::694>",
@@ -131,6 +139,12 @@ static const struct word words[] = {
         {"node", "address", &type_ips, .list = true, .offset = NODE(address),
          .count_offset = NODE(address_count), .most = LINKS_MAX, .fallback = "",
          .help = "one IP address for each heartbeat link"},
+        {"node", "local-address", &type_ips, .list = true, .offset = NODE(local),
+         .count_offset = NODE(local_count), .most = LINKS_MAX, .fallback = "", .at_first = "",
+         .help = "for a node behind 1:1 NAT, its own address for each entry of 'address'"},
+        {"node", "interfaces", &type_interface_names, .list = true, .offset = NODE(interfaces),
+         .fallback = "", .at_first = "",
+         .help = "NAME=OWN-NAME pairs for interfaces that have another name on this node"},
         {"node", "multicast", &type_ips, .list = true, .offset = NODE(multicast),
          .count_offset = NODE(multicast_count), .most = LINKS_MAX, .fallback = "",
          .help = "local addresses for multicast heartbeats"},
@@ -209,6 +223,8 @@ static const struct word words[] = {
 
         {"address", "device", &type_device, .offset = RESOURCE(device), .most = 16, .fallback = "",
          .help = "network interface; default: the one in the same subnet"},
+        {"address", "mac", &type_mac, .offset = RESOURCE(mac), .fallback = "", .at_first = "",
+         .help = "virtual MAC address that moves with the virtual IP; default: the node's own"},
         {"address", "verify", &type_ips, .list = true, .offset = RESOURCE(verify),
          .count_offset = RESOURCE(verify_count), .most = TARGETS_MAX,
          .help = "hosts used to verify that the address is reachable after it moves"},
@@ -243,6 +259,8 @@ static const struct word words[] = {
          .help = "signal that stops the process"},
         {"process", "ready-after", &type_span, .offset = RESOURCE(ready_after), .least = 0, .most = HOUR,
          .fallback = "100ms", .help = "time the process must run before it counts as started"},
+        {"process", "resumable", &type_later_bool, .offset = RESOURCE(resumable), .fallback = "no",
+         .at_first = "", .help = "whether a failback may resume the frozen process instead of restarting it"},
 
         {"script", "command", &type_command, .required = true, .offset = RESOURCE(argv),
          .help = "the script, with its leading arguments if style = heartbeat"},
@@ -588,6 +606,12 @@ const struct word *word_at(size_t i)
         if (i < group_words_count)
                 return &group_words[i];
         i -= group_words_count;
+        if (i < provider_words_count)
+                return &provider_words[i];
+        i -= provider_words_count;
+        if (i < bgp_words_count)
+                return &bgp_words[i];
+        i -= bgp_words_count;
         return i < check_words_count ? &check_words[i] : NULL;
 }
 

@@ -6,8 +6,10 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "base/vrf.h"
 #include "child/child.h"
 #include "cluster/append.h"
+#include "config/local.h"
 #include "resource/group.h"
 
 #include <errno.h>
@@ -68,12 +70,15 @@ static int start(const char *mode, int input, child_exit_fn *on_exit, void *user
 
 /* --- The TCP port --- */
 
-static bool is_node_address(const struct config *c, const struct ip *ip)
+static bool is_node_address(const struct config *c, int self, const struct ip *ip)
 {
         for (int link = 0; link < (int)c->link_count; link++)
-                for (int node = 0; node < (int)c->node_count; node++)
-                        if (config_link_ip(c, link, node) && ip_equal(config_link_ip(c, link, node), ip))
+                for (int node = 0; node < (int)c->node_count; node++) {
+                        const struct ip *source = node == self ? config_link_local_ip(c, link, node)
+                                                               : config_link_ip(c, link, node);
+                        if (source && ip_equal(source, ip))
                                 return true;
+                }
         return false;
 }
 
@@ -102,7 +107,7 @@ static void on_connection(uv_poll_t *poll, int status, int events)
         ip_from_sockaddr((struct sockaddr *)&from, &ip);
         while (slot < SESSIONS_MAX && admin.session[slot])
                 slot++;
-        int error = slot < SESSIONS_MAX && c->apply != APPLY_NO && is_node_address(c, &ip)
+        int error = slot < SESSIONS_MAX && c->apply != APPLY_NO && is_node_address(c, admin.core->self, &ip)
                             ? start("serve", fd, on_session_exit, &admin.session[slot], &admin.session[slot])
                             : 0;
         if (error)
@@ -119,7 +124,8 @@ static int listen_on(struct listener *l, const struct ip *ip, uint16_t port)
         if (fd == -1)
                 return errno;
         setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one));
-        int error = bind(fd, (struct sockaddr *)&address, size) == -1 || listen(fd, SESSIONS_MAX) == -1
+        int error = vrf_bind(fd, vrf_of(ip)) == -1 || bind(fd, (struct sockaddr *)&address, size) == -1 ||
+                                    listen(fd, SESSIONS_MAX) == -1
                             ? errno
                             : -uv_poll_init(admin.core->loop, &l->poll, fd);
         if (error) {
@@ -137,8 +143,8 @@ static int listen_on(struct listener *l, const struct ip *ip, uint16_t port)
 static bool is_first_use(const struct core *core, int link, const struct ip *ip)
 {
         for (int i = 0; i < link; i++)
-                if (config_link_ip(core->config, i, core->self) &&
-                    ip_equal(config_link_ip(core->config, i, core->self), ip))
+                if (config_link_local_ip(core->config, i, core->self) &&
+                    ip_equal(config_link_local_ip(core->config, i, core->self), ip))
                         return false;
         return true;
 }
@@ -149,7 +155,7 @@ void core_admin_asked(struct core *core)
                 return;
         admin.open_until = instant_add(instant_now(), OPEN_FOR);
         for (int link = 0; link < (int)core->config->link_count; link++) {
-                const struct ip *ip = config_link_ip(core->config, link, core->self);
+                const struct ip *ip = config_link_local_ip(core->config, link, core->self);
                 struct listener *l = &admin.listener[link];
                 int error = ip && !l->open && is_first_use(core, link, ip)
                                     ? listen_on(l, ip, config_admin_port(core->config))

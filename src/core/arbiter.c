@@ -2,6 +2,7 @@
  * implements the weak arbiters `ping` and `none`, which decide whether this node may continue without the
  * nodes that it cannot reach (docs/rules.md, rules 20 and 25). Each strong arbiter has its own file. */
 #include "base/duration.h"
+#include "config/local.h"
 #include "core/arbiter_diagnosis.h"
 
 #include <stdarg.h>
@@ -48,7 +49,9 @@ static bool cut_off(const struct core *core)
         bool carrier, known = n->address_count > 0;
 
         for (size_t i = 0; i < n->address_count; i++)
-                if (takeover_interface_of(core->takeover, &n->address[i], name, &carrier) && carrier)
+                if (takeover_interface_of(core->takeover, config_local_ip(n, &n->address[i]), name,
+                                          &carrier) &&
+                    carrier)
                         return false;
         for (size_t g = 0; g < core->config->group_count; g++)
                 for (size_t i = 0;; i++) {

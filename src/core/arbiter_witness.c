@@ -13,6 +13,8 @@
 #include "base/duration.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "base/vrf.h"
+#include "config/local.h"
 #include "heartbeat/inquiry.h"
 #include "heartbeat/seal.h"
 
@@ -60,10 +62,23 @@ struct witness_way {
 
 /* --- Sending requests --- */
 
+/* Binds the socket of the family to the VRF through which the witness is reached. This is repeated before
+ * each request, because the network might be configured after haven has started. */
+static void enter_vrf(struct witness_way *w, int family, const struct ip *witness)
+{
+        const struct ip *own = config_node_local_ip(&w->core->config->node[w->core->self]);
+        uv_os_fd_t fd;
+
+        if (w->open[family] && uv_fileno((uv_handle_t *)&w->udp[family], &fd) == 0)
+                vrf_bind(fd, vrf_toward(witness,
+                                        own)); /* After a failure, the witness is reported as unreachable. */
+}
+
 static int send_packet(struct witness_way *w, size_t n)
 {
         const struct config_arbiter *a = &w->core->config->arbiter;
         uv_buf_t buffer = uv_buf_init((char *)w->packet, (unsigned)n);
+        bool entered[2] = {false, false};
         int result = -ENETUNREACH;
 
         for (size_t i = 0; i < a->target_count; i++) {
@@ -71,6 +86,9 @@ static int send_packet(struct witness_way *w, size_t n)
                 int family = a->target[i].family == AF_INET6;
 
                 ip_to_sockaddr(&a->target[i], a->port, &to);
+                if (!entered[family])
+                        enter_vrf(w, family, &a->target[i]);
+                entered[family] = true;
                 int r = w->open[family] ? uv_udp_try_send(&w->udp[family], &buffer, 1, (struct sockaddr *)&to)
                                         : -EAFNOSUPPORT;
                 if (r >= 0)

@@ -16,6 +16,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "cluster/maintenance.h"
+#include "config/local.h"
 #include "config/secret.h"
 #include "main/state.h"
 #include "resource/kind.h"
@@ -50,12 +51,22 @@ static bool names_what_runs(const struct config *c, struct ledger *l)
         return true;
 }
 
+/* Loads a saved configuration, with this node's interface names. Returns NULL if the file is invalid. */
+static struct config *load_saved(const struct core *core, const char *path, config_mistake_fn *report)
+{
+        bool good;
+        struct config *saved = config_load_at_start(path, report, NULL, &good);
+
+        if (saved)
+                config_localize(saved, core->options.node);
+        return saved;
+}
+
 /* Replaces the configuration with the one saved at `path`. Returns false, and changes nothing, if that file
  * cannot be read or lacks this node or a running group. */
 static bool go_on_with(struct core *core, const char *path)
 {
-        bool good;
-        struct config *before = config_load_at_start(path, on_mistake, NULL, &good);
+        struct config *before = load_saved(core, path, on_mistake);
         int self = before ? config_find_node(before, core->options.node) : -1;
 
         if (self < 0 || !names_what_runs(before, core->inherited.ledger)) {
@@ -78,12 +89,11 @@ static bool is_changed_in_maintenance(const struct core *core, const char *path)
 {
         char text[STATE_TEXT];
         struct state s;
-        bool good;
 
         if (state_load(core->options.state_dir, &s, text) != 0 ||
             !(s.document.maintenance || maintenance_any(&s.document)))
                 return false;
-        struct config *before = config_load_at_start(path, ignore_mistake, NULL, &good);
+        struct config *before = load_saved(core, path, ignore_mistake);
         int self = before ? config_find_node(before, core->options.node) : -1;
         bool changed = self >= 0 && engine_changed_group(before, self, core->config);
 
@@ -139,11 +149,11 @@ static bool lacks_leftover_data(const struct core *core, const char *path)
         char text[STATE_TEXT];
         struct state s;
         const struct ledger *l = core->inherited.ledger;
-        bool good, lacks = false, first = l->core <= 1;
+        bool lacks = false, first = l->core <= 1;
 
         if (access(path, F_OK) == -1 || (first && state_load(core->options.state_dir, &s, text) != 0))
                 return false;
-        struct config *before = config_load_at_start(path, ignore_mistake, NULL, &good);
+        struct config *before = load_saved(core, path, ignore_mistake);
         for (size_t i = 0; before && i < before->group_count; i++) {
                 const struct config_group *g = &before->group[i];
                 if (g->exclusive != EXCLUSIVE_DATA || can_stop(core->config, g))

@@ -12,6 +12,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "config/difference.h"
+#include "config/local.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -170,6 +171,7 @@ static struct config *find_before(const struct core *core, instant *ret_at)
         if (!before)
                 return NULL;
         text_copy(before->path, sizeof(before->path), core->config->path);
+        config_localize(before, core->options.node);
         if (config_reload_possible(core->config, before, on_mistake, NULL) &&
             config_links_equal(core->config, before) &&
             !config_nodes_difference(core->config, before, NULL) && core_number_alike(core, before) == 0)

@@ -7,6 +7,7 @@
 #include "base/log.h"
 #include "base/privilege.h"
 #include "base/text.h"
+#include "config/local.h"
 #include "config/secret.h"
 #include "core/admin.h"
 #include "core/held.h"
@@ -49,6 +50,7 @@ static int read_config(struct core *core)
                 return HAVEND_EXIT_CONFIG;
         }
         text_copy(core->options.node, sizeof(core->options.node), core->config->node[core->self].name);
+        config_localize(core->config, core->options.node);
         return 0;
 }
 
@@ -287,6 +289,7 @@ static int open_rooms(struct core *core)
                 .on_report = core_report,
                 .is_silent = is_silent,
                 .is_late = is_late,
+                .checks = core_checks_result,
                 .earlier_holder = earlier_holder,
                 .notes = &core_notes,
                 .boot = core->inherited.ledger->boot,
@@ -312,6 +315,8 @@ static int open_rooms(struct core *core)
                 error = core_watch_open(core);
         if (!error && core->config->arbiter.kind == ARBITER_PING)
                 error = pinger_new(core->loop, &core->pinger);
+        if (core->pinger)
+                pinger_set_own_address(core->pinger, config_node_local_ip(&core->config->node[core->self]));
         if (!error)
                 error = core_fence_open(core);
         if (!error)
@@ -371,7 +376,7 @@ static int serve(struct core *core)
         if (!error && core->inherited.ledger->core == 1)
                 core_clear_leftovers(core);
         if (!error) {
-                core_gate_open(core);
+                core_gate_open(core, NULL);
                 error = open_rooms(core);
         }
         if (error) {

@@ -129,7 +129,9 @@ struct core {
         struct api *looks; /* the read-only socket; NULL if it could not be opened */
         struct names *names;
         struct takeovers *takeovers;
-        struct web_way *web; /* NULL until a `web` section is configured */
+        instant freezing_due;      /* when core_freezing_turn() next asks the resources */
+        int64_t restart_times_sum; /* sum of the saved restart times, to detect a change */
+        struct web_way *web;       /* NULL until a `web` section is configured */
         /* Digest of the status at the last notification of clients. A different digest means that the status
          * has changed. */
         uint32_t shown;
@@ -225,6 +227,8 @@ void core_act(struct core *core, const struct cluster_action *action);
 void core_report(void *user, const struct engine_report *report);
 /* Creates the health checker, if any check is configured and the checker does not exist yet. */
 int core_checks_open(struct core *core);
+/* Implements `checks` of struct engine_setup. */
+enum engine_checks core_checks_result(void *user, const char *group);
 /* Returns whether the shared memory lists an address that is no longer in the configuration. */
 bool core_address_forgotten(const struct core *core);
 /* Updates the addresses in shared memory after a reload, so that it lists exactly those of the running
@@ -439,7 +443,7 @@ bool core_arbiter_etcd_votes(struct core *core, char why[static ETCD_TEXT]);
 uint32_t core_gate_instance(const struct core *core);
 /* Installs or removes the eBPF lease filter, according to the setting `gate`. Addresses that an earlier run
  * left in the kernel must have been removed first. */
-void core_gate_open(struct core *core);
+void core_gate_open(struct core *core, const struct config *old); /* `old` is NULL at startup. */
 void core_gate_view(const struct core *core, struct view *ret_view);
 
 /* arbiter_disk.c */

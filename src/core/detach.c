@@ -18,7 +18,7 @@ static const char *needs_havend(const struct config_resource *r)
                 return NULL;
         if (r->kind == RESOURCE_DIRECTOR)
                 return "to check its real servers";
-        if (r->kind == RESOURCE_REALSERVER)
+        if (r->kind == RESOURCE_REALSERVER || r->kind == RESOURCE_ANYCAST)
                 return "to keep its addresses";
         return "to supervise its replication";
 }

@@ -40,10 +40,14 @@ static bool open_gate(struct core *core)
         return guard_held(core);
 }
 
-void core_gate_open(struct core *core)
+void core_gate_open(struct core *core, const struct config *old)
 {
         enum gate_wish wish = core->config->gate;
 
+        if (takeover_gate_exclude(core->takeover, core->config->gate_exclude) < 0)
+                log_warning("cannot apply the setting 'gate-exclude': out of memory; reload again");
+        if (old && old->gate == wish)
+                return;
         takeover_gate_require(core->takeover, wish == GATE_WISH_REQUIRE);
         core->gate_text[0] = '\0';
         if (wish != GATE_WISH_OFF && open_gate(core)) {
@@ -52,7 +56,7 @@ void core_gate_open(struct core *core)
         }
         /* Remove any filter that an earlier haven-core attached. Nothing would renew its lease, so it would
          * block the addresses permanently. */
-        takeover_gate_close(core->takeover, core_gate_instance(core));
+        takeover_gate_turn_off(core->takeover, core_gate_instance(core));
         if (wish == GATE_WISH_REQUIRE)
                 log_error(
                         "this node brings up no virtual IP, because the mandatory eBPF packet filter ('gate = require') is unavailable: %s; fix this and run 'haven restart', or set 'gate = try' to run without the filter",

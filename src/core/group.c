@@ -134,6 +134,8 @@ static void start(struct core *core, const struct cluster_action *a)
                 return;
         }
         note_data(core, a->group);
+        if (a->parked)
+                ledger_group_reassign(entry(core, a->group), a->epoch);
         bool held = ledger_group_hold(core->inherited.ledger, entry(core, a->group), a->epoch);
 
         if (!held || !hold_addresses(core, a->group)) {
@@ -210,7 +212,11 @@ void core_act(struct core *core, const struct cluster_action *a)
                         hold_addresses(core, a->group);
                 engine_adopt(core->engine, a->group, to_engine(a->epoch));
                 break;
-        case ACTION_STOP: core_runs_stop(core, a->group); break;
+        case ACTION_STOP:
+                if (a->early)
+                        engine_release_early(core->engine, a->group);
+                core_runs_stop(core, a->group);
+                break;
         case ACTION_FREEZE: core_runs_freeze(core, a->group, a->epoch); break;
         case ACTION_ANNOUNCE:
                 engine_announce(core->engine, a->group);
@@ -264,6 +270,25 @@ static void tell_check(struct core *core, int group, int check, bool up, const c
                   core->config->group[group].name, alert, text);
 }
 
+enum engine_checks core_checks_result(void *user, const char *group)
+{
+        struct core *core = user;
+        int g = config_find_group(core->config, group);
+        enum engine_checks all = g < 0 ? ENGINE_CHECKS_UNKNOWN : ENGINE_CHECKS_PASS;
+        struct check_result result;
+        char text[REASON_TEXT];
+
+        for (size_t i = 0; g >= 0 && i < core->config->group[g].check_count; i++) {
+                uint32_t id = core->config->group[g].check[i].id;
+                bool known = core->checker && checker_result(core->checker, id, &result, text);
+                if (known && result.state == VERDICT_DOWN)
+                        return ENGINE_CHECKS_FAIL;
+                if (!known || result.state != VERDICT_UP)
+                        all = ENGINE_CHECKS_UNKNOWN;
+        }
+        return all;
+}
+
 static void on_check_result(void *user, uint32_t id, const struct check_result *result)
 {
         struct core *core = user;
@@ -282,6 +307,8 @@ static void on_check_result(void *user, uint32_t id, const struct check_result *
                 return;
         const struct config_group *g = &core->config->group[group];
         snprintf(text, sizeof(text), "check %s: %s", check->name, result->text);
+        if (g->everywhere)
+                engine_announce(core->engine, group);
         switch (result->state) {
         case VERDICT_UNKNOWN: core_tell(core, "check-unknown", CODE_CHECK_UNKNOWN, g->name, 0, text); break;
         case VERDICT_UP:

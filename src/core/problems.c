@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "base/text.h"
+#include "core/freezing.h"
 #include "core/health.h"
 #include "problem/exchange.h"
 #include "problem/table.h"
@@ -117,6 +118,7 @@ static void ask_sources(struct core *core, const struct problem_sink *to)
         core_node_problems(core, to);
         core_group_problems(core, to);
         core_survival_problems(core, to);
+        core_freezing_problems(core, to);
         core_address_problems(core, to);
         core_arbiter_problems(core, to);
         core_link_problems(core, to);

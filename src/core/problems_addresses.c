@@ -10,6 +10,7 @@
 #include "core/problems.h"
 
 #include "base/text.h"
+#include "config/local.h"
 #include "takeover/survey.h"
 
 #include <string.h>
@@ -113,7 +114,7 @@ static int link_on(struct core *core, const char *device, sa_family_t family)
         bool carrier;
 
         for (int link = 0; link < (int)core->config->link_count; link++) {
-                const struct ip *own = config_link_ip(core->config, link, core->self);
+                const struct ip *own = config_link_local_ip(core->config, link, core->self);
                 if (own && core->config->link[link].kind == LINK_UDP && (!family || own->family == family) &&
                     takeover_interface_of(core->takeover, own, name, &carrier) && !strcmp(name, device))
                         return link;
@@ -204,7 +205,7 @@ static void assign_roles(struct core *core, int group, instant now, struct inter
                         holder = holder_of(core, group, now, &owner);
                 struct address_role role = {.group = bit, .holder = holder};
                 int link = holder == HOLDER_PEER ? link_on(core, address_device(a), r->ip.family) : -1;
-                const struct ip *peer = link >= 0 ? config_link_ip(core->config, link, owner) : NULL;
+                const struct ip *peer = link >= 0 ? config_link_local_ip(core->config, link, owner) : NULL;
                 if (peer)
                         role.peer = *peer;
                 else if (holder == HOLDER_PEER)
@@ -260,7 +261,9 @@ static bool is_cluster_node(const struct core *core, const struct ip *ip)
 {
         for (size_t i = 0; i < core->config->node_count; i++)
                 for (size_t j = 0; j < core->config->node[i].address_count; j++)
-                        if (ip_equal(&core->config->node[i].address[j], ip))
+                        if (ip_equal(config_local_ip(&core->config->node[i],
+                                                     &core->config->node[i].address[j]),
+                                     ip))
                                 return true;
         return false;
 }

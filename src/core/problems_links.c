@@ -3,6 +3,7 @@
 #include "core/problems.h"
 
 #include "base/text.h"
+#include "config/local.h"
 #include "heartbeat/size_test.h"
 
 #include <string.h>
@@ -161,7 +162,7 @@ static void examine_link(const struct core *core, int node, int link, enum link_
  * configured with. Returns true if the address exists or the link needs none. */
 static bool examine_own_address(const struct core *core, int link, const struct problem_sink *to)
 {
-        const struct ip *own = config_link_ip(core->config, link, core->self);
+        const struct ip *own = config_link_local_ip(core->config, link, core->self);
         char device[TAKEOVER_NAME], address[IP_TEXT];
         bool carrier;
 

@@ -1,6 +1,7 @@
 /* Reloads the configuration of haven-core. The new configuration is read in a worker thread (fresh.h),
  * compared with the current one and checked against the running cluster. Only then does it replace the
  * current configuration. */
+#include "config/local.h"
 #include "core/core.h"
 #include "core/detach.h"
 
@@ -159,8 +160,7 @@ struct config *core_put_in_place(struct core *core, struct config *fresh, const 
                         strerror(-error));
                 abort();
         }
-        if (fresh->gate != old->gate)
-                core_gate_open(core);
+        core_gate_open(core, old);
         core_addresses_reload(core);
         core_door_reload(core);
         core_checks_reload(core, old);
@@ -390,6 +390,7 @@ static const char no_difference[] = "no difference";
  * that configuration is put into effect. */
 static const char *replace(struct core *core, struct fresh *fresh, span confirm, struct report *r)
 {
+        config_localize(fresh->config, core->options.node);
         if (!config_reload_possible(core->config, fresh->config, on_mistake, r) ||
             !keeps_what_runs(core, fresh->config, r->to) || !has_directories(core, fresh, r->to) ||
             !keeps_names(core, fresh->config, r->to) || !core_locks_leave_room(core, fresh->config, r->to) ||

@@ -26,6 +26,7 @@ void core_settings_make(const struct config *config, int self, struct cluster_se
         s->pace_round = config->pace || config->no_times ? PACE_ROUND : SPAN_ZERO;
         s->pace_unasked = config->no_times;
         s->pace_least = config_dead_least(config);
+        s->pace_least_is_set = config->dead_least.us > 0;
         s->warn = config->warn;
         s->start_wait = config->start_wait;
         s->ungated_wait = config->ungated_wait;

@@ -8,8 +8,10 @@
 #include "cluster/detach.h"
 #include "cluster/maintenance.h"
 #include "core/detach.h"
+#include "core/freezing.h"
 #include "core/maintenance.h"
 #include "core/problems.h"
+#include "core/restart_times.h"
 #include "core/unfence.h"
 #include "resource/cgroup.h"
 
@@ -145,7 +147,8 @@ static void get_ready(struct core *core)
                 bool wanted = a ? a->admin == GROUP_ENABLED : g->initial_state == INITIAL_STARTED;
                 if (!maintenance_never_managed(&core->settings->group[i], d))
                         engine_ready(core->engine, (int)i, works && wanted,
-                                     cluster_holds(core->brain, g->id));
+                                     cluster_holds(core->brain, g->id) &&
+                                             !cluster_parks(core->brain, (uint8_t)i));
         }
 }
 
@@ -294,6 +297,8 @@ void core_event(struct core *core, const struct cluster_event *event)
                 core_since_turn(core);
                 fence_turn(core);
                 core_takeovers_turn(core);
+                core_freezing_turn(core);
+                core_restart_times_turn(core);
                 core_problems_turn(core);
                 core_view_turn(core);
                 core_drill_turn(core);
@@ -317,6 +322,7 @@ void core_begin(struct core *core)
         start.now = instant_now();
         core->turning = true;
         cluster_init(core->brain, core->settings, &start, &core->todo);
+        core_restart_times_recall(core);
         do_todo(core);
         if (start.state_valid)
                 core_save_soon(core);

@@ -4,8 +4,11 @@
 #include "base/duration.h"
 #include "base/revision.h"
 #include "base/text.h"
+#include "cluster/restart_cost.h"
+#include "config/local.h"
 #include "core/admin.h"
 #include "core/foresee.h"
+#include "core/freezing.h"
 #include "core/held.h"
 #include "core/maintenance.h"
 #include "core/problems.h"
@@ -17,7 +20,7 @@
 /* Sets the link's display name, which includes the local interface if there is one. */
 static void name_link(struct core *core, int node, int link, struct view_link *v)
 {
-        const struct ip *own = config_link_ip(core->config, link, core->self);
+        const struct ip *own = config_link_local_ip(core->config, link, core->self);
         enum link_kind kind = core->config->link[link].kind;
         char device[TAKEOVER_NAME], name[LINK_NAME];
         bool carrier, here = own && takeover_interface_of(core->takeover, own, device, &carrier);
@@ -64,7 +67,7 @@ static void own_address_text(const struct core *core, char *text, size_t size)
         bool carrier;
 
         for (int l = 0; l < (int)core->config->link_count; l++) {
-                const struct ip *own = config_link_ip(core->config, l, core->self);
+                const struct ip *own = config_link_local_ip(core->config, l, core->self);
                 if (own && !takeover_interface_of(core->takeover, own, device, &carrier))
                         snprintf(text, size, "no interface has this node's heartbeat address %s",
                                  ip_format(own, address));
@@ -256,6 +259,7 @@ static void view_group(struct core *core, int group, instant now, struct view_gr
         view_resources(core, group, cluster_holds(core->brain, g->id), v);
         view_checks(core, group, v);
         core_copies_view(core, group, v);
+        core_freezing_view(core, group, &v->freezing);
 }
 
 static void view_locks(const struct core *core, struct view *v)
@@ -364,6 +368,10 @@ static void view_speed(struct core *core, struct view_speed *s)
         s->least_us = p.least.us;
         s->could_us = p.needs.us;
         s->without_us = p.without.us;
+        struct restart_limit limit = cluster_restart_limit(core->brain);
+        s->restart_least_us = limit.dead.us;
+        if (limit.dead.us)
+                cluster_restart_limit_text(core->brain, &limit, s->restart_cause, sizeof(s->restart_cause));
         s->late_us = p.worst.late.us;
         if (p.worst.late.us == 0)
                 return;
@@ -492,6 +500,7 @@ int core_explain(void *user, const char *group, char *text, size_t size)
         if (g < 0)
                 return g;
         cluster_explain(core->brain, (uint8_t)g, instant_now(), text, size);
+        core_freezing_explain(core, g, text, size);
         char why[NOTE_TEXT];
         core_health_text(core, why, sizeof(why));
         size_t n = strlen(text);

@@ -476,7 +476,10 @@ static bool belongs_here(const struct core *core, const struct config_watch *wat
 {
         int g = watch->group[0] ? config_find_group(core->config, watch->group) : -1;
 
-        return g >= 0 ? cluster_holds(core->brain, core->config->group[g].id) : leads;
+        if (g < 0)
+                return leads;
+        return cluster_holds(core->brain, core->config->group[g].id) &&
+               !cluster_parks(core->brain, (uint8_t)g);
 }
 
 static bool all_met(const struct watching *w, instant now)

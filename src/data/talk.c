@@ -101,6 +101,8 @@ static json_t *nodes_to_json(const struct data_settings *s)
                         continue;
                 json_t *node =
                         json_pack("{s:s, s:s}", "name", s->node[i].name, "address", s->node[i].address);
+                if (s->node[i].local[0] != '\0')
+                        json_object_set_new(node, "local", json_string(s->node[i].local));
                 if (s->node[i].port != 0)
                         json_object_set_new(node, "port", json_integer(s->node[i].port));
                 json_array_append_new(nodes, node);
@@ -357,11 +359,14 @@ static void read_nodes(struct read *r, struct data_settings *s)
 
                 read_name(&inner, "name", name);
                 read_text(&inner, "address", s->node[i].address, sizeof(s->node[i].address));
+                read_text(&inner, "local", s->node[i].local, sizeof(s->node[i].local));
                 s->node[i].port = (uint16_t)read_number(&inner, "port", UINT16_MAX);
                 if (name[0] == '\0' || data_node_find(s, name) != DATA_NOBODY)
                         wrong(r, "nodes", "lists a node without a name, or lists the same node twice");
                 if (ip_parse(s->node[i].address, &ip) != 0)
                         wrong(r, "address", "must be set to a valid IP address");
+                if (s->node[i].local[0] != '\0' && ip_parse(s->node[i].local, &ip) != 0)
+                        wrong(r, "local", "must be a valid IP address");
                 memcpy(s->node[i].name, name, sizeof(name));
         }
 }

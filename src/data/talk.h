@@ -59,8 +59,15 @@
 struct data_node {
         char name[DATA_NAME]; /* "" if the entry is unused or the node is not in the group. */
         char address[IP_TEXT];
-        uint16_t port; /* Port of the node's server; 0 means the same as the local port. */
+        char local[IP_TEXT]; /* For this node if it is behind NAT, its own address; otherwise "". */
+        uint16_t port;       /* Port of the node's server; 0 means the same as the local port. */
 };
+
+/* Returns the address that sockets on this machine use for the node, both to listen and to connect. */
+static inline const char *data_node_address(const struct data_node *n)
+{
+        return n->local[0] ? n->local : n->address;
+}
 
 struct data_addresses {
         size_t count;

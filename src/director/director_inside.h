@@ -65,6 +65,9 @@ struct director_ipvs {
 };
 
 struct director_nft {
+        struct nft_events *events; /* NULL while the director has no table, or if listening has failed */
+        bool notified;             /* The kernel has reported a change since the last comparison. */
+        instant react_at;          /* the earliest time at which a notification starts a comparison */
         char table[280];
         char program[256];
         char digest[NFT_DIGEST]; /* digest of the table after the director's last change */

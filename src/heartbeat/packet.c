@@ -272,6 +272,18 @@ static void put_pace(struct writer *w, const struct pace_word *p)
         part_end(w, content);
 }
 
+static void put_restart(struct writer *w, const struct restart_report *report)
+{
+        if (!report->present)
+                return;
+        uint8_t *content = field_begin(w, SECTION_RESTART);
+        put_u64(w, report->unfreezable);
+        put_u32(w, report->group);
+        put_short_span(w, report->cost.us / 1000);
+        put_short_span(w, report->gap.us / 1000);
+        part_end(w, content);
+}
+
 static void put_lock(struct writer *w, const char *name)
 {
         if (name[0] == '\0')
@@ -305,6 +317,7 @@ int packet_encode(const struct message *m, uint8_t *body, size_t size)
         put_lock(&w, m->lock);
         packet_put_migrations(&w, m);
         packet_put_frozen(&w, m);
+        put_restart(&w, &m->restart);
         return w.failed ? -EMSGSIZE : (int)(w.at - body);
 }
 
@@ -465,6 +478,15 @@ static void get_pace(struct reader *r, struct pace_word *p, bool *good)
         *good = *good && p->view.source < PACE_SOURCES;
 }
 
+static void get_restart(struct reader *r, struct restart_report *report)
+{
+        report->present = true;
+        report->unfreezable = get_u64(r);
+        report->group = get_u32(r);
+        report->cost = span_ms(get_u32(r));
+        report->gap = span_ms(get_u32(r));
+}
+
 static void get_lock(struct reader *r, struct message *m, bool *good)
 {
         size_t n = reader_left(r);
@@ -501,6 +523,7 @@ static enum packet_refusal get_section(uint8_t tag, struct reader *r, struct mes
         case SECTION_COPIES: get_copies(r, m, &good); break;
         case SECTION_PENALTY: m->penalty = get_u16(r); break;
         case SECTION_PACE: get_pace(r, &m->pace, &good); break;
+        case SECTION_RESTART: get_restart(r, &m->restart); break;
         case SECTION_LOCK: get_lock(r, m, &good); break;
         case SECTION_MIGRATIONS: packet_get_migrations(r, m, &good); break;
         case SECTION_FROZEN: packet_get_frozen(r, m, &good); break;

@@ -41,6 +41,8 @@ enum section {
         SECTION_SIZE_TEST, /* size_test.h; not part of the message */
         SECTION_MIGRATIONS, /* after SECTION_HOLDS; per group in a live migration: group u32, phase u8, epoch */
         SECTION_FROZEN,     /* after SECTION_HOLDS; per frozen or yielded group: group u32, phase u8 */
+        /* struct restart_report: unfreezable u64, group u32; then `cost` and `gap`, each u32 in milliseconds */
+        SECTION_RESTART,
         SECTIONS,
 };
 

@@ -9,6 +9,8 @@
  *
  * Every packet names the one node that it is meant for, even on a multicast or broadcast link. The other
  * nodes receive it too, and transport.c drops it there. */
+#include "base/vrf.h"
+#include "config/local.h"
 #include "heartbeat/medium.h"
 #include "heartbeat/udp_socket.h"
 
@@ -255,6 +257,7 @@ static int link_open(struct link *l)
 
         for (int i = 0; i < l->links->node_count; i++)
                 n += has_door(l, i);
+        l->place.vrf = vrf_of(&l->place.own);
         int error = udp_sockets_open(&l->place, fds, n);
         if (error)
                 return error;
@@ -304,7 +307,7 @@ static void peer_init(struct peer *p, const struct ip *ip, const struct udp_plac
 static void link_init(struct link *l, struct udp_links *u, int index, const struct config *config)
 {
         const struct config_link *from = &config->link[index];
-        const struct ip *own = config_link_ip(config, index, u->self);
+        const struct ip *own = config_link_local_ip(config, index, u->self);
 
         l->links = u;
         l->index = index;
@@ -431,6 +434,8 @@ static int udp_send(struct medium *m, int node, int link, const uint8_t *bytes, 
         assert(node != u->self && l->used && p->ip.family != 0);
         if (!l->open)
                 return l->error;
+        if (vrf_of(&l->place.own) != l->place.vrf) /* The address has entered or left a VRF. */
+                return lose(l, -EADDRNOTAVAIL);
         if (l->place.kind != LINK_UDP)
                 return tell_all(l, bytes, n);
         int error = send_to(l->door[node]->fd, p, bytes, n);

@@ -1,6 +1,8 @@
 /* Socket options and binding for the UDP heartbeat links (udp_socket.h). */
 #include "heartbeat/udp_socket.h"
 
+#include "base/vrf.h"
+
 #include <assert.h>
 #include <errno.h>
 #include <ifaddrs.h>
@@ -165,6 +167,8 @@ static int open_one(const struct udp_place *p, bool shares)
         int error = shares ? set_option(fd, SOL_SOCKET, SO_REUSEADDR, 1) : 0;
         if (!error)
                 error = set_common(fd, p->own.family);
+        if (!error && !needs_interface(&p->own) && vrf_bind(fd, p->vrf) == -1)
+                error = -errno;
         if (!error)
                 error = prepare(fd, p);
         if (error) {
@@ -246,6 +250,7 @@ bool udp_address_is_here(const struct ip *ip)
 
         if (fd == -1)
                 return true; /* The test cannot be made, so assume that the address exists. */
+        vrf_bind(fd, vrf_of(ip));
         bool here = bind_to(fd, ip, 0, 0) != -EADDRNOTAVAIL;
         close(fd);
         return here;

@@ -13,6 +13,7 @@
 struct udp_place {
         enum link_kind kind;
         struct ip own;
+        unsigned vrf;  /* the VRF of `own` (base/vrf.h) */
         struct ip all; /* the multicast group or broadcast address; unused for LINK_UDP */
         uint16_t port;
         int ttl; /* TTL of multicast packets */

@@ -295,8 +295,7 @@ static const struct reason reasons[] = {
         {"router_id", NULL},
         {"authentication",
          "haven encrypts and authenticates heartbeats with its own key; run 'haven keygen', and copy /etc/haven/key to all nodes"},
-        {"use_vmac", "haven has no virtual MAC address; it uses the active node's own MAC address, and "
-                     "announces that address with gratuitous ARP"},
+        {"use_vmac", "no virtual IP of this instance is on the instance's interface"},
         {"vmac_xmit_base", NULL},
         {"virtual_router_id", NULL},
         {"state", NULL},

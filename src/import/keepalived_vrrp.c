@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 static struct ka_instance *find_instance(struct ka *k, struct names *by_name, struct names *by_number,
@@ -306,21 +307,57 @@ void ka_groups(struct ka *k)
         }
 }
 
-/* Returns the interface of an instance, or NULL if its name differs between the nodes. */
+static bool mentions(const struct directive *root, const char *word)
+{
+        const struct directive *d = root->first;
+
+        while (d) {
+                for (size_t w = 0; w < d->count; w++)
+                        if (strcmp(d->word[w], word) == 0)
+                                return true;
+                if (d->first) {
+                        d = d->first;
+                        continue;
+                }
+                while (d->in && d->in != root && !d->next)
+                        d = d->in;
+                d = d->next;
+        }
+        return false;
+}
+
+/* Records in the node's section that its name for the interface `device` is `own`. Returns false if that is
+ * impossible, because `device` already means another interface on that node. */
+static bool rename_interface(struct ka *k, const struct ka_node *node, const char *device, const char *own)
+{
+        const struct item *list = item_find(node->item, "interfaces");
+        const char *pair = arena_format(&k->im->arena, "%s=%s", device, own);
+
+        for (const struct item_value *v = list ? list->value : NULL; v; v = v->next)
+                if (strncmp(v->text, pair, strlen(device) + 1) == 0)
+                        return strcmp(v->text, pair) == 0;
+        if (mentions(node->conf, device))
+                return false;
+        item_add(k->im, node->item, "interfaces", pair);
+        return true;
+}
+
+/* Returns the interface of an instance, or NULL if no one name can stand for it on all nodes. */
 static const char *device_of(struct ka *k, const struct ka_instance *i)
 {
         const char *device = NULL;
 
         for (int n = 0; n < k->node_count; n++) {
                 const struct directive *d = directive_use(i->of[n], "interface");
-                if (d && device && strcmp(device, directive_word(d, 1)) != 0) {
+                if (d && device && strcmp(device, directive_word(d, 1)) != 0 &&
+                    !rename_interface(k, &k->node[n], device, directive_word(d, 1))) {
                         remark(k->im, REMARK_OTHER, d->at, NULL,
                                "interface %.50s is called %.50s on another node, so the new configuration names no interface (setting 'device'); each node uses the interface that has an address in the subnet of the "
                                "virtual IP",
                                directive_word(d, 1), device);
                         return NULL;
                 }
-                device = d ? directive_word(d, 1) : device;
+                device = d && !device ? directive_word(d, 1) : device;
         }
         return device;
 }
@@ -391,6 +428,49 @@ static bool is_drafted(struct ka *k, struct names *drafted, const char *address,
         return false;
 }
 
+/* Returns whether the instance uses VRRP for IPv6, which its first virtual IP decides. */
+static bool is_ipv6_instance(struct directive *instance)
+{
+        const struct directive *block = directive_use(instance, "virtual_ipaddress");
+
+        return block && block->first && strchr(directive_word(block->first, 0), ':');
+}
+
+/* Sets `mac` if the address is on keepalived's macvlan interface, and returns whether it has done so. The MAC
+ * address is that of RFC 5798, section 7.3, unless `use_vmac` gives all of it or its first five bytes. */
+static bool draft_mac(struct ka *k, const struct ka_instance *i, int node, const char *device,
+                      struct item *address)
+{
+        struct directive *own = directive_use(i->of[node], "interface");
+
+        if (device && (!own || strcmp(device, directive_word(own, 1)) != 0))
+                return false;
+        const struct directive *vmac = directive_use(i->of[node], "use_vmac");
+        if (!vmac)
+                return false;
+        for (int n = 0; n < k->node_count; n++)
+                directive_use(i->of[n], "use_vmac");
+        const struct directive *id = directive_use(i->of[node], "virtual_router_id");
+        const char *given = directive_word(vmac, strchr(directive_word(vmac, 1), ':') ? 1 : 2);
+        long number = id ? strtol(directive_word(id, 1), NULL, 10) : 0;
+        size_t colons = 0;
+
+        if (!strchr(given, ':'))
+                given = is_ipv6_instance(i->of[node]) ? "00:00:5e:00:02" : "00:00:5e:00:01";
+        for (const char *at = given; *at; at++)
+                colons += *at == ':' && at[1];
+        if (colons >= 5)
+                item_set(k->im, address, "mac", "%s", given);
+        else if (number >= 1 && number <= 255)
+                item_set(k->im, address, "mac", "%.14s:%02lx", given, number);
+        else
+                remark(k->im, REMARK_WRITE, vmac->at, address,
+                       "use_vmac requires a virtual_router_id from 1 to 255; add the setting 'mac' to this address");
+        remark(k->im, REMARK_OTHER, vmac->at, NULL,
+               "use_vmac: haven keeps the virtual MAC address, but its macvlan interface has another name, which starts with hv; update firewall rules that name keepalived's interface");
+        return true;
+}
+
 static void draft_address(struct ka *k, const struct ka_instance *i, int node, struct directive *d,
                           struct names *drafted)
 {
@@ -425,7 +505,11 @@ static void draft_address(struct ka *k, const struct ka_instance *i, int node, s
         a->beside = d->beside;
         if (device)
                 item_set(k->im, a, "device", "%s", device);
-        if (*words.label && ip.family == AF_INET)
+        bool has_mac = draft_mac(k, i, node, words.device, a);
+        if (*words.label && has_mac)
+                remark(k->im, REMARK_LEFT, d->at, NULL,
+                       "the label is not imported, because haven cannot label an address that has a virtual MAC address");
+        else if (*words.label && ip.family == AF_INET)
                 item_set(k->im, a, "label", "%s", words.label);
         if (ip.family == AF_INET)
                 draft_broadcast(k, a, &ip, bits, words.broadcast);

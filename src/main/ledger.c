@@ -201,6 +201,14 @@ void ledger_group_freeze(struct ledger_group *g)
         (void)change(&g->state, LEDGER_HELD, LEDGER_FROZEN);
 }
 
+void ledger_group_reassign(struct ledger_group *g, struct epoch epoch)
+{
+        if (ledger_state(&g->state) != LEDGER_FROZEN)
+                return;
+        g->epoch_term = epoch.term;
+        g->epoch_n = epoch.n;
+}
+
 bool ledger_group_release_begin(struct ledger_group *g)
 {
         if (!change(&g->state, LEDGER_HELD, LEDGER_RELEASING) &&

@@ -177,6 +177,8 @@ struct ledger_copies *ledger_group_copies(struct ledger *l, const struct ledger_
 bool ledger_group_hold(struct ledger *l, struct ledger_group *g, struct epoch epoch);
 /* Changes the entry from HELD to FROZEN. The epoch stays usable. */
 void ledger_group_freeze(struct ledger_group *g);
+/* Changes the epoch of a FROZEN entry, so that ledger_group_hold() accepts that epoch. */
+void ledger_group_reassign(struct ledger_group *g, struct epoch epoch);
 /* Changes the entry from HELD or FROZEN to RELEASING, and seals its epoch. Returns false in any other state,
  * which means that the release has already begun or is unnecessary. */
 bool ledger_group_release_begin(struct ledger_group *g);

@@ -114,7 +114,7 @@ haven_core = executable('haven-core', revision_h, '../core/access.c', '../core/a
                         '../core/held.c', '../core/page.c', '../core/pill.c', '../core/pressure.c',
                         '../core/problems.c', '../core/problems_addresses.c', '../core/problems_fencing.c', '../core/unfence.c', '../core/problems_groups.c', '../core/problems_nodes.c',
                         '../core/problems_arbiter.c', '../core/problems_links.c',
-                        '../core/maintenance.c', '../core/restart_resource.c', '../core/reading.c', '../core/reload.c', '../core/confirm.c', '../core/restart.c', '../core/run_cgroup.c', '../core/runs.c', '../core/started.c',
+                        '../core/maintenance.c', '../core/restart_resource.c', '../core/reading.c', '../core/reload.c', '../core/confirm.c', '../core/restart.c', '../core/run_cgroup.c', '../core/runs.c', '../core/freezing.c', '../core/restart_times.c', '../core/started.c',
                         '../core/settings.c', '../core/state.c', '../core/survives.c', '../core/takeovers.c', '../core/turn.c', '../core/view.c', '../core/watch.c',
                         '../core/notes.c', '../core/watch_checks.c', '../core/watch_drill.c', '../core/watch_past.c', '../core/watch_problems.c', '../core/watch_reason.c', '../core/watch_since.c',
                         '../core/problems_monitoring.c', '../core/watch_view.c', '../core/web.c', '../core/writer.c',

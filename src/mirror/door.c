@@ -3,6 +3,7 @@
 #include "mirror/door.h"
 
 #include "base/log.h"
+#include "base/vrf.h"
 #include "mirror/wire.h"
 
 #include <errno.h>
@@ -203,7 +204,7 @@ static void *attend_inside(void *user)
 
 /* Returns a listening TCP socket, or -1. Failure is normal if another mirror of this node has the port, or
  * the address is not configured yet. */
-static int listen_outside(const struct door *d)
+static int listen_outside(const struct door *d, unsigned vrf)
 {
         struct sockaddr_storage address;
         socklen_t size = ip_to_sockaddr(&d->ip, d->port, &address);
@@ -212,7 +213,7 @@ static int listen_outside(const struct door *d)
         if (fd == -1)
                 return -1;
         setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &one, sizeof(one));
-        if (bind(fd, (struct sockaddr *)&address, size) == 0 && listen(fd, 64) == 0)
+        if (vrf_bind(fd, vrf) == 0 && bind(fd, (struct sockaddr *)&address, size) == 0 && listen(fd, 64) == 0)
                 return fd;
         if (errno != EADDRINUSE && errno != EADDRNOTAVAIL)
                 log_error(
@@ -222,19 +223,32 @@ static int listen_outside(const struct door *d)
         return -1;
 }
 
-static void *attend_outside(void *user)
+/* Accepts connections until the address moves to another VRF. */
+static void accept_outside(struct door *d, int fd, int watch, unsigned vrf)
 {
-        struct door *d = user;
-        int fd;
-
-        while ((fd = listen_outside(d)) == -1)
-                usleep(TRY_AGAIN);
-        for (;;) {
+        while (vrf_wait_readable(fd, watch, &d->ip, vrf)) {
                 int guest = accept4(fd, NULL, NULL, SOCK_CLOEXEC);
                 if (guest == -1)
                         usleep(TRY_AGAIN / 10);
                 else
                         admit(d, guest, false);
+        }
+}
+
+static void *attend_outside(void *user)
+{
+        struct door *d = user;
+        int watch = vrf_watch();
+
+        for (;;) {
+                unsigned vrf = vrf_of(&d->ip);
+                int fd = listen_outside(d, vrf);
+                if (fd != -1) {
+                        accept_outside(d, fd, watch, vrf);
+                        close(fd);
+                }
+                /* The pause outlasts the cache of vrf_of() after a change of the VRF. */
+                usleep(fd == -1 ? TRY_AGAIN : 2 * TRY_AGAIN);
         }
         return NULL;
 }

@@ -3,6 +3,7 @@
 #include "mirror/follow.h"
 
 #include "base/text.h"
+#include "base/vrf.h"
 #include "mirror/deletions.h"
 #include "mirror/link_order.h"
 #include "mirror/on_change.h"
@@ -69,7 +70,8 @@ static int call(const struct mirror *m, const struct ip *owner)
 
         if (fd == -1)
                 return -errno;
-        if (connect(fd, (struct sockaddr *)&address, size) == -1 && errno != EINPROGRESS)
+        if (vrf_bind(fd, vrf_toward(owner, &m->own)) == -1 ||
+            (connect(fd, (struct sockaddr *)&address, size) == -1 && errno != EINPROGRESS))
                 error = errno;
         struct pollfd p = {.fd = fd, .events = POLLOUT};
         for (int waited = 0; !error && poll(&p, 1, 50) != 1; waited += 50)

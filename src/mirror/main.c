@@ -627,6 +627,8 @@ static void set_up(void)
         text_copy(m->node, sizeof(m->node), self.settings.node);
         m->id = text_id(self.settings.name);
         m->port = self.settings.port;
+        if (ip_parse(self.settings.address, &m->own) < 0)
+                m->own.family = 0;
         m->options = self.settings.options;
         attributes_set_mode(m->options.security_attributes);
         m->tree = TREE_NONE;

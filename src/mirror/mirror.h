@@ -45,6 +45,7 @@ struct mirror {
          * the primary's. 0 on a cluster node. */
         size_t node_count;
         struct ip nodes[MIRROR_ASKED];
+        struct ip own; /* this server's address, which selects the VRF; family 0 if there is none */
         uint16_t port;
         uint32_t id;
         uint8_t secret[WIRE_SECRET];

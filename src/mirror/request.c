@@ -3,6 +3,7 @@
 
 #include "base/log.h"
 #include "base/text.h"
+#include "base/vrf.h"
 #include "mirror/door.h"
 
 #include <errno.h>
@@ -122,7 +123,7 @@ bool request_open_tree(struct mirror_request *r, struct tree *ret_tree)
 
 /* --- Calling another node --- */
 
-static int connect_to(const char *address, uint16_t port)
+static int connect_to(const struct mirror *m, const char *address)
 {
         struct timeval limit = {.tv_sec = CONNECT_MS / 1000};
         struct sockaddr_storage to;
@@ -130,12 +131,12 @@ static int connect_to(const char *address, uint16_t port)
 
         if (ip_parse(address, &ip) < 0)
                 return -EDESTADDRREQ;
-        socklen_t size = ip_to_sockaddr(&ip, port, &to);
+        socklen_t size = ip_to_sockaddr(&ip, m->port, &to);
         int fd = socket(to.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
         if (fd == -1)
                 return -errno;
         setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &limit, sizeof(limit));
-        if (connect(fd, (struct sockaddr *)&to, size) == 0)
+        if (vrf_bind(fd, vrf_toward(&ip, &m->own)) == 0 && connect(fd, (struct sockaddr *)&to, size) == 0)
                 return fd;
         int error = errno == EINPROGRESS ? -ETIMEDOUT : -errno;
         close(fd);
@@ -145,7 +146,7 @@ static int connect_to(const char *address, uint16_t port)
 struct wire *request_call_open(const struct mirror *m, const char *address, const json_t *arguments,
                                char why[static REQUEST_ERROR])
 {
-        int fd = connect_to(address, m->port);
+        int fd = connect_to(m, address);
 
         if (fd < 0) {
                 text_format(

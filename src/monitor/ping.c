@@ -3,6 +3,7 @@
 #include "monitor/ping.h"
 
 #include "base/poll.h"
+#include "base/vrf.h"
 #include "monitor/icmp_socket.h"
 
 #include <errno.h>
@@ -64,6 +65,7 @@ struct pinger {
         uv_loop_t *loop;
         struct ask *asks;
         size_t ask_count;
+        struct ip own;
         struct door *v4, *v6; /* NULL: closed */
 };
 
@@ -139,8 +141,6 @@ static void ask_send(struct ask *ask)
                 struct echo echo = {.type = ip->family == AF_INET6 ? ICMP6_ECHO_REQUEST : ICMP_ECHO,
                                     .id = ask->id,
                                     .sequence = htons((uint16_t)n)};
-                struct sockaddr_storage to;
-                socklen_t size = ip_to_sockaddr(ip, 0, &to);
 
                 if (door == NULL)
                         continue;
@@ -149,8 +149,7 @@ static void ask_send(struct ask *ask)
                         echo.checksum = icmp_checksum(&echo, sizeof(echo));
                 /* Ignore a send error, such as a missing route. The target then simply does not reply, and
                  * the next attempt may succeed. */
-                (void)sendto(door->fd, &echo, sizeof(echo), MSG_DONTWAIT | MSG_NOSIGNAL,
-                             (struct sockaddr *)&to, size);
+                (void)vrf_send(door->fd, vrf_toward(ip, &ask->pinger->own), ip, &echo, sizeof(echo));
         }
 }
 
@@ -285,6 +284,11 @@ static int open_doors(struct pinger *p, const struct ip *targets, size_t n)
                 any |= r == 0;
         }
         return any ? 0 : r;
+}
+
+void pinger_set_own_address(struct pinger *p, const struct ip *own)
+{
+        p->own = own ? *own : (struct ip){0};
 }
 
 int pinger_ask(struct pinger *p, const struct ip *targets, size_t n, span timeout, ping_fn *on_answer,

@@ -34,6 +34,9 @@ int pinger_new(uv_loop_t *loop, struct pinger **ret_pinger);
  * loop must run once more, so that libuv can close the handles. */
 void pinger_free(struct pinger *p);
 
+/* Sets this node's address, whose VRF is used for targets outside the local subnets. `own` may be NULL. */
+void pinger_set_own_address(struct pinger *p, const struct ip *own);
+
 /* Starts a query. `on_answer` is called exactly once from the event loop: at the first reply, or with `any`
  * false at the timeout. The callback must not free the pinger.
  *

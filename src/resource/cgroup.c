@@ -6,11 +6,13 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #define EVENTS_SIZE 256
@@ -136,6 +138,28 @@ int resource_cgroup_freeze(const char *path, bool frozen)
         int error = write(fd, frozen ? "1" : "0", 1) == -1 ? -errno : 0;
         close(fd);
         return error;
+}
+
+const char *resource_cgroup_freezer_obstacle(const char *root)
+{
+        char file[CGROUP_PATH + 32];
+
+        if (!root[0])
+                return "cgroup version 2 is not mounted, or havend may not create cgroups there";
+        snprintf(file, sizeof(file), "%s/cgroup.freeze", root);
+        return access(file, F_OK) == 0
+                       ? NULL
+                       : "the kernel has no cgroup freezer, which requires Linux 5.2 or later";
+}
+
+/* In the legacy and hybrid hierarchies, systemd confirms a request to freeze a unit but does nothing. */
+const char *resource_cgroup_unit_freezer_obstacle(const char *root)
+{
+        struct statfs fs;
+
+        if (statfs("/sys/fs/cgroup", &fs) == -1 || fs.f_type != CGROUP2_SUPER_MAGIC)
+                return "systemd freezes units only with cgroup version 2 (boot option systemd.unified_cgroup_hierarchy=1)";
+        return root[0] ? resource_cgroup_freezer_obstacle(root) : NULL;
 }
 
 struct resource_cgroup_await {

@@ -31,6 +31,9 @@ int resource_cgroup_kill(const char *path);
 /* Freezes or thaws all processes in the cgroup. A process that is inside the kernel is frozen before it returns
  * to user space. Returns 0, -ENOTSUP if cgroups are unavailable, or another negative errno. */
 int resource_cgroup_freeze(const char *path, bool frozen);
+/* Return why processes below haven's cgroup `root`, or systemd's units, cannot be frozen; or NULL. */
+const char *resource_cgroup_freezer_obstacle(const char *root);
+const char *resource_cgroup_unit_freezer_obstacle(const char *root);
 
 /* Waits asynchronously until a cgroup is empty. resource_cgroup_await_new() never calls `on_empty` before it
  * returns, and returns NULL if the cgroup cannot be monitored. */

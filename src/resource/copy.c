@@ -13,6 +13,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "cluster/cluster.h"
+#include "config/local.h"
 #include "config/replicas.h"
 #include "data/configure.h"
 #include "resource/copy_hang.h"
@@ -112,6 +113,9 @@ static void name_nodes(struct database *c, const struct config_group *g)
                 text_copy(c->node[i].name, DATA_NAME, n->name);
                 if (ip)
                         ip_format(ip, c->node[i].address);
+                c->node[i].local[0] = '\0';
+                if (ip && (int)i == c->r.world->setup.self && !ip_equal(config_local_ip(n, ip), ip))
+                        ip_format(config_local_ip(n, ip), c->node[i].local);
         }
 }
 

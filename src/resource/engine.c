@@ -5,11 +5,13 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "director/director.h"
+#include "resource/bgp_daemon.h"
 #include "resource/bus.h"
 #include "resource/copy.h"
 #include "resource/copy_process.h"
 #include "resource/group.h"
 #include "resource/last_stop.h"
+#include "resource/nonlocal_bind.h"
 #include "resource/prerequisites.h"
 #include "resource/tools.h"
 
@@ -55,6 +57,8 @@ static void on_report(void *user, struct group_run *g, enum engine_report_kind k
                 e->world.setup.on_report(e->world.setup.user, &report);
 }
 
+static const char *story(const struct resource *r);
+
 static void on_made(void *user)
 {
         struct engine *e = user;
@@ -62,10 +66,9 @@ static void on_made(void *user)
         for (size_t i = 0; i < e->group_count; i++)
                 for (size_t j = 0; j < group_run_count(e->group[i]); j++) {
                         const struct resource *r = group_run_resource(e->group[i], j);
-                        struct address *a = resource_address(r);
                         if (r->unfit)
                                 on_report(e, e->group[i], ENGINE_UNFIT, RESOURCE_KINDS,
-                                          a ? address_text(a) : r->config.name);
+                                          resource_address(r) ? story(r) : r->config.name);
                 }
 }
 
@@ -78,6 +81,7 @@ int engine_new(const struct engine_setup *setup, struct engine **ret_engine)
                 return -ENOMEM;
         e->world.setup = *setup;
         e->world.lease_end = INSTANT_NEVER;
+        nonlocal_bind_recover(&e->world);
         e->making = true;
         e->made = loop_timer_new(setup->loop, on_made, e);
         if (!e->made)
@@ -112,6 +116,7 @@ void engine_free(struct engine *e)
                 e->world.ending = copy_process_next(p);
                 copy_process_free(p);
         }
+        bgp_daemons_free(&e->world);
         bus_free(e->world.bus);
         loop_timer_free(e->made);
         free(e);
@@ -159,6 +164,11 @@ void engine_lease(struct engine *e, instant lease_end)
 void engine_freeze(struct engine *e, int group)
 {
         group_run_freeze(group_at(e, group));
+}
+
+void engine_release_early(struct engine *e, int group)
+{
+        group_run_release_early(group_at(e, group));
 }
 
 void engine_lapse(struct engine *e, int group)
@@ -404,7 +414,10 @@ static const char *story(const struct resource *r)
         struct address *a = resource_address(r);
         struct director *d = resource_director(r);
         const struct copy_view *copy = resource_copy(r);
+        const char *detail = r->kind->detail ? r->kind->detail(r) : NULL;
 
+        if (detail)
+                return detail;
         if (d && director_active(d) && director_trouble(d)[0])
                 return director_trouble(d);
         return a                     ? address_text(a)
@@ -445,6 +458,7 @@ struct engine_resource_view engine_resource(const struct engine *e, int group, s
                          : shown                         ? shown
                                                          : resource_state_name(r->state),
                 .stray = group_run_is_stray(g, r),
+                .freeze_obstacle = r->kind->freeze_obstacle ? r->kind->freeze_obstacle(r) : NULL,
                 .text = config && !resource_is(r, config)
                                 ? "this resource was changed by a reload that has not taken effect yet"
                                 : story(r),
@@ -479,8 +493,9 @@ bool engine_lacks_files(const struct engine *e, int group)
 
         for (size_t i = 0; i < group_run_count(g); i++) {
                 const struct resource *r = group_run_resource(g, i);
+                /* An address that declines a switchover must leave the group on its node in the same way. */
                 if (r->unfit && (r->config.kind == RESOURCE_MIRROR || r->config.kind == RESOURCE_DIRECTOR ||
-                                 resource_copy(r)))
+                                 resource_copy(r) || resource_address_declines(r)))
                         return true;
         }
         return false;

@@ -99,6 +99,9 @@ struct engine_notes {
         uint32_t (*incarnation)(void *user, int node);
 };
 
+/* The combined result of a group's health checks on this node. A group without checks passes. */
+enum engine_checks { ENGINE_CHECKS_UNKNOWN, ENGINE_CHECKS_PASS, ENGINE_CHECKS_FAIL };
+
 struct engine_setup {
         uv_loop_t *loop;
         const struct config *config;
@@ -123,6 +126,8 @@ struct engine_setup {
         /* Returns a node that owned the group in an epoch before `epoch` and might still be running it, or -1
          * if there is none. This callback is NULL if the information is unavailable. */
         int (*earlier_holder)(void *user, const char *group, struct engine_epoch epoch);
+        /* Returns the result of the group's health checks. NULL if no checks are run. */
+        enum engine_checks (*checks)(void *user, const char *group);
         const struct engine_notes *notes; /* If NULL, there are no notes and no agent can be promoted. */
         uint64_t boot;                    /* Increases with each start of havend. */
         void *user;
@@ -169,8 +174,11 @@ void engine_lease(struct engine *e, instant lease_end);
  * the next engine_lease(); otherwise the new lease would unblock those addresses. */
 void engine_lapse(struct engine *e, int group);
 /* Removes the addresses of a started group and freezes its processes. Reports ENGINE_FROZEN or
- * ENGINE_NOT_FROZEN. engine_start() with the same epoch resumes the group. */
+ * ENGINE_NOT_FROZEN. engine_start() resumes the group. */
 void engine_freeze(struct engine *e, int group);
+/* Makes the next engine_stop() treat the group's services and processes like its warm part. They are then
+ * stopped after the addresses and after ENGINE_RELEASED. */
+void engine_release_early(struct engine *e, int group);
 /* Reports that a health check (src/monitor) of the running group has failed. The engine restarts the group in
  * place, or reports ENGINE_FAILED if no restart is allowed. */
 void engine_check_failed(struct engine *e, int group, const char *text);
@@ -215,7 +223,7 @@ bool engine_withdraw(struct engine *e, void (*on_ended)(void *user), void *user)
 /* Returns true if any resource is being stopped or migrated. Both operations end within the timeouts of the
  * resource. */
 bool engine_is_stopping(const struct engine *e);
-/* Announces the group's addresses again. */
+/* Announces the group's virtual IPs again, and updates its anycast addresses from its health checks. */
 void engine_announce(struct engine *e, int group);
 /* Returns true if this node is ineligible for the group because its local data is not usable. That data can
  * be a mirrored directory, a director's ldirectord file, or a database replica. */
@@ -251,6 +259,7 @@ struct engine_resource_view {
         const char *state; /* Such as stopped, starting, started, stopping, failed, waiting or unknown. */
         const char *text;  /* Details for operators; can be "". */
         bool stray;        /* Started outside haven, although the group is not on this node. */
+        const char *freeze_obstacle; /* Why this node cannot freeze the resource's processes, or NULL. */
 };
 size_t engine_resource_count(const struct engine *e, int group);
 struct engine_resource_view engine_resource(const struct engine *e, int group, size_t i);

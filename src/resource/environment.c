@@ -50,7 +50,7 @@ char **resource_environment(const struct resource *r, bool for_action)
              add(env, &n, "HAVEN_RESOURCE", "%s", r->config.name) &&
              add(env, &n, "HAVEN_NODE", "%s", c->node[r->world->setup.self].name) &&
              add(env, &n, "HAVEN_CLUSTER", "%s", c->cluster) &&
-             add(env, &n, "HAVEN_EPOCH", "%u.%u", r->epoch.term, r->epoch.n);
+             (r->config.resumable || add(env, &n, "HAVEN_EPOCH", "%u.%u", r->epoch.term, r->epoch.n));
         if (ok)
                 return env;
         strings_free(env);

@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "base/text.h"
+#include "resource/nonlocal_bind.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -27,7 +28,7 @@ void group_set_state(struct group_run *g, enum group_state state)
         if (state == GROUP_STOPPING || state == GROUP_UNDOING || state == GROUP_MENDING)
                 group_thaw(g);
         if (state == GROUP_IDLE || state == GROUP_STARTING)
-                g->stop_has_failed = false;
+                g->stop_has_failed = g->early = false;
         if (state != GROUP_PAUSED)
                 loop_timer_clear(g->pause);
         if (state != GROUP_STARTING)
@@ -160,7 +161,7 @@ static struct resource *last_to_stop(const struct group_run *g, size_t from, boo
 
         for (size_t i = g->count; i > from; i--) {
                 struct resource *r = g->resource[i - 1];
-                if (!group_must_stop(r, unknown) || (exclusive && r->config.warm))
+                if (!group_must_stop(r, unknown) || (exclusive && group_stops_after_release(g, r)))
                         continue;
                 if (!stays_longest(g, r))
                         return r;
@@ -190,7 +191,7 @@ static bool is_missed(const struct resource *r)
         enum resource_kind kind = r->config.kind;
 
         return (r->state == RESOURCE_STOPPED || r->state == RESOURCE_FAILED) && kind != RESOURCE_ADDRESS &&
-               kind != RESOURCE_REALSERVER && kind != RESOURCE_DIRECTOR &&
+               kind != RESOURCE_REALSERVER && kind != RESOURCE_ANYCAST && kind != RESOURCE_DIRECTOR &&
                (kind != RESOURCE_SCRIPT || r->config.status_interval.us > 0);
 }
 
@@ -432,10 +433,12 @@ void group_step(struct group_run *g)
         g->stepping = true;
         while (g->step_again) {
                 g->step_again = false;
+                nonlocal_bind_update(g, false);
                 if (step_once(g))
                         g->step_again = true;
         }
         g->stepping = false;
+        nonlocal_bind_update(g, false);
         group_publish_note(g);
 }
 

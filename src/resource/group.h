@@ -24,6 +24,7 @@ void group_run_free(struct group_run *g);
 void group_run_start(struct group_run *g, struct engine_epoch epoch, enum engine_part part, bool probe);
 void group_run_stop(struct group_run *g);
 void group_run_freeze(struct group_run *g);
+void group_run_release_early(struct group_run *g);
 void group_run_adopt(struct group_run *g, struct engine_epoch epoch);
 bool group_run_restarting(const struct group_run *g);
 void group_run_check_failed(struct group_run *g, const char *text);

@@ -3,7 +3,11 @@
 
 static void lease(struct resource *r)
 {
-        if (r->kind->lease && r->state == RESOURCE_STARTED)
+        /* An address is already on its interface while its start waits for a cloud provider. */
+        bool holds = r->state == RESOURCE_STARTED ||
+                     (r->state == RESOURCE_STARTING && r->config.provider.kind != PROVIDER_NONE);
+
+        if (r->kind->lease && holds)
                 r->kind->lease(r);
 }
 

@@ -67,6 +67,16 @@ void group_run_freeze(struct group_run *g)
         group_step(g);
 }
 
+void group_run_release_early(struct group_run *g)
+{
+        g->early = true;
+}
+
+bool group_stops_after_release(const struct group_run *g, const struct resource *r)
+{
+        return r->config.warm || (g->early && config_freeze_method(r->config.kind) == FREEZE_BY_CGROUP);
+}
+
 void resource_freeze_ended(struct resource *r, const char *error)
 {
         struct group_run *g = r->user;

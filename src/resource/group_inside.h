@@ -87,6 +87,7 @@ struct group_run {
         bool whole;
         enum engine_report_kind owed; /* The report to send once the group is up. */
         bool released;                /* The current stop has reported ENGINE_RELEASED. */
+        bool early;                   /* See engine_release_early(). */
         bool again;                   /* Start the group again once it has stopped. */
         bool ended; /* The last run ended with ENGINE_ENDED, so the next start keeps the restart count. */
         bool data;  /* The group has `exclusive = data`: no resource may run on two nodes. */
@@ -116,6 +117,8 @@ struct group_run {
         bool start_forbidden; /* See engine_forbid_start(). */
 
         bool freeze_invalid; /* A reload has changed the frozen group, and this has not been reported yet. */
+
+        unsigned nonlocal_bind; /* The address families for which the group needs nonlocal_bind.h. */
 
         bool stepping, step_again;
         group_report_fn *on_report;
@@ -168,6 +171,8 @@ bool group_host_takes_over_stop(const struct group_run *g, const struct resource
 
 /* Defined in group_freeze.c. */
 bool group_step_freezing(struct group_run *g);
+/* Returns true if a stop reports ENGINE_RELEASED without waiting for `r`. */
+bool group_stops_after_release(const struct group_run *g, const struct resource *r);
 /* Reports that a group that is frozen or is being frozen must be stopped. */
 void group_freeze_failed(struct group_run *g, const char *why);
 /* Like group_freeze_failed(), for a reload. The report must wait until haven-core has finished the reload, so

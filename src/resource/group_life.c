@@ -2,6 +2,7 @@
 #include "resource/group_inside.h"
 
 #include "base/text.h"
+#include "resource/nonlocal_bind.h"
 #include "resource/prerequisites.h"
 
 #include <assert.h>
@@ -69,6 +70,7 @@ void group_run_free(struct group_run *g)
         if (!g)
                 return;
         assert(!g->stepping);
+        nonlocal_bind_update(g, true);
         struct group_run **link = &g->world->groups;
         while (*link != g)
                 link = &(*link)->next;

@@ -8,6 +8,7 @@
 #include "agent/agent.h"
 #include "base/text.h"
 #include "resource/program.h"
+#include "resource/tools.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -135,6 +136,7 @@ static int run_agent(struct group_migration *m, struct program *p)
                                         .timeout = sends ? config.migration_timeout
                                                          : p->how->limit(p, PROGRAM_START),
                                         .node = self,
+                                        .tools = tools_for_agent(&p->r),
                                         .more = (char *[]){source, target, NULL}};
         struct action_want want = {.argv = (char *[]){agent, (char *)call.action, NULL},
                                    .cgroup = sends ? sender_cgroup(p, cgroup) : p->cgroup,
@@ -189,7 +191,7 @@ static void on_timer(void *user)
 
         if (!p) {
                 text_copy(m->failure, sizeof(m->failure),
-                          "the group no longer consists of a single ocf resource");
+                          "live migration requires a group with exactly one ocf resource");
                 finish(m, is_source(m) ? ENGINE_MIGRATION_LOST : ENGINE_NOT_MIGRATED);
         } else if (m->stage == STAGE_QUEUED && !p->action && p->r.state != RESOURCE_LOOKING) {
                 begin_step(m, p);

@@ -78,7 +78,8 @@ static bool is_probed(const struct group_run *g, const struct resource *r)
         if (!g->data && (r->config.warm || kind == RESOURCE_SERVICE))
                 return false;
         return kind == RESOURCE_ADDRESS || kind == RESOURCE_SERVICE || kind == RESOURCE_SCRIPT ||
-               kind == RESOURCE_OCF || kind == RESOURCE_FILESYSTEM || kind == RESOURCE_NFS;
+               kind == RESOURCE_OCF || kind == RESOURCE_FILESYSTEM || kind == RESOURCE_NFS ||
+               kind == RESOURCE_ANYCAST;
 }
 
 void group_probe(struct group_run *g)

@@ -83,7 +83,8 @@ static size_t position(struct resource *const *list, size_t count, const struct 
 
 static bool is_address(const struct resource *r)
 {
-        return r->config.kind == RESOURCE_ADDRESS || r->config.kind == RESOURCE_REALSERVER;
+        return r->config.kind == RESOURCE_ADDRESS || r->config.kind == RESOURCE_REALSERVER ||
+               r->config.kind == RESOURCE_ANYCAST;
 }
 
 /* Returns true if the resource `later` depends on `earlier`, so that `later` has to be stopped while

@@ -75,10 +75,12 @@ struct resource_world {
         /* Called when `ending` and `stopping` have become empty; may be NULL. */
         void (*on_ended)(void *user);
         void *ended_user;
-        struct tools *tools; /* The emulated Pacemaker tools; NULL until an agent is promotable (tools.h). */
+        struct tools *tools; /* The emulated Pacemaker tools; NULL until an OCF agent is called (tools.h). */
         struct group_run *groups; /* All groups, as a linked list. */
         /* Promotable agents that are stopping after their resource was removed (last_stop.h). */
         struct last_stop *stopping;
+        struct bgp_daemon *bgp_daemons;       /* The routing daemons that are being watched (bgp_daemon.h). */
+        struct cloud_account *cloud_accounts; /* NULL unless an address has a provider (cloud/account.h). */
 };
 
 typedef void resource_event_fn(void *user, struct resource *r, enum resource_event event, const char *text);
@@ -105,6 +107,9 @@ struct kind {
         void (*freeze)(struct resource *r);
         /* Undoes freeze() without reporting a result. Required if `freeze` is set. */
         void (*thaw)(struct resource *r);
+        /* Returns why freeze() would fail on this node, as far as that is known in advance, or NULL. Required if
+         * `freeze` is set. */
+        const char *(*freeze_obstacle)(const struct resource *r);
         /* Probes whether the resource is running. Reports RESOURCE_EV_PRESENT, RESOURCE_EV_ABSENT or
          * RESOURCE_EV_UNCLEAR, possibly before returning. */
         void (*look)(struct resource *r);
@@ -146,6 +151,8 @@ struct kind {
         void (*announce)(struct resource *r); /* Announces a virtual IP on the network again. May be NULL. */
         /* Returns the state name for the status output, or NULL to use resource_state_name(). May be NULL. */
         const char *(*shown)(const struct resource *r);
+        /* Returns the detail text for the status output, or NULL to use the usual one. May be NULL. */
+        const char *(*detail)(const struct resource *r);
         /* Raises the problems that the resource has on this node now, and starts its readiness checks when they are due
          * (problem/readiness.h). Called at least once a second on every node of the group, in any state. Must not block,
          * and must not call resource_say(). May be NULL. */
@@ -185,6 +192,7 @@ struct resource {
 };
 
 extern const struct kind kind_address;
+extern const struct kind kind_anycast;
 extern const struct kind kind_service;
 extern const struct kind kind_process;
 extern const struct kind kind_script;
@@ -202,6 +210,8 @@ extern const struct kind kind_promotable;
 
 /* Returns the address object of an `address` resource, or NULL for other types. */
 struct address *resource_address(const struct resource *r);
+/* Returns true for an `address` resource that declines a switchover because of its provider. */
+bool resource_address_declines(const struct resource *r);
 /* Returns the director object of a `director` resource, or NULL for other types. */
 struct director *resource_director(const struct resource *r);
 /* Returns the reported state of a database or DRBD resource, or NULL for other types. */

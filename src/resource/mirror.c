@@ -11,6 +11,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "child/child.h"
+#include "config/local.h"
 #include "mirror/secret.h"
 #include "resource/program.h"
 
@@ -276,7 +277,7 @@ static void on_socket(uv_poll_t *poll, int status, int events)
 static void make_settings(const struct mirrored *m, struct mirror_settings *s)
 {
         const struct engine_setup *setup = &m->r.world->setup;
-        const struct ip *ip = config_node_ip(&setup->config->node[setup->self]);
+        const struct ip *ip = config_node_local_ip(&setup->config->node[setup->self]);
         uint8_t secret[SECRET_BYTES];
         size_t n = 0;
 

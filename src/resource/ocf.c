@@ -20,6 +20,7 @@
 #include "resource/ocf_reload.h"
 #include "resource/prerequisites.h"
 #include "resource/storage.h"
+#include "resource/tools.h"
 
 #include <errno.h>
 #include <string.h>
@@ -179,7 +180,8 @@ static int call(struct program *p, enum program_action action, struct action_wan
                                          .action = verb[action],
                                          .timeout = limit(p, action),
                                          .interval = p->step == PROGRAM_WATCHING ? interval(p) : SPAN_ZERO,
-                                         .node = setup->config->node[setup->self].name};
+                                         .node = setup->config->node[setup->self].name,
+                                         .tools = tools_for_agent(&p->r)};
         int error = -ENOMEM;
 
         agent_make_notes();

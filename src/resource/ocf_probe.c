@@ -3,6 +3,7 @@
 
 #include "agent/agent.h"
 #include "base/duration.h"
+#include "resource/tools.h"
 
 #include <errno.h>
 #include <string.h>
@@ -109,7 +110,8 @@ static int start_probe(struct ocf_probe *probe)
         const struct agent_call call = {.resource = &config,
                                         .action = "monitor",
                                         .timeout = span_max(p->how->limit(p, PROGRAM_LOOK), TIMEOUT_MIN),
-                                        .node = setup->config->node[setup->self].name};
+                                        .node = setup->config->node[setup->self].name,
+                                        .tools = tools_for_agent(&p->r)};
 
         config.check_level = 0; /* Higher check levels might write data. */
         agent_make_notes();

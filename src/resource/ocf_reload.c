@@ -3,6 +3,7 @@
 #include "resource/ocf_reload.h"
 
 #include "agent/agent.h"
+#include "resource/tools.h"
 
 #include <errno.h>
 #include <string.h>
@@ -68,7 +69,8 @@ void ocf_reload_run(struct program *p, const char *agent)
         const struct agent_call call = {.resource = &p->r.config,
                                         .action = ACTION,
                                         .timeout = p->how->limit(p, PROGRAM_START),
-                                        .node = setup->config->node[setup->self].name};
+                                        .node = setup->config->node[setup->self].name,
+                                        .tools = tools_for_agent(&p->r)};
         struct action_want want = {.argv = (char *[]){(char *)agent, ACTION, NULL},
                                    .env = agent_environment(&call),
                                    .cgroup = p->cgroup,

@@ -58,6 +58,7 @@ struct process {
         bool frozen;               /* freeze() has succeeded, so the next start only thaws the process. */
         bool killed;               /* This stop has escalated to SIGKILL. */
         bool kill_denied;          /* The last attempt to kill the command was not permitted. */
+        const char *no_freezer;    /* Why this machine cannot freeze processes, or NULL. */
         struct prerequisites *prerequisites;
         char cgroup[CGROUP_PATH];
         char log_name[2 * NAME_SIZE]; /* GROUP/NAME. */
@@ -77,6 +78,7 @@ static int init(struct resource *r)
         const struct engine_setup *setup = &r->world->setup;
 
         p->pidfd = -1;
+        p->no_freezer = resource_cgroup_freezer_obstacle(setup->cgroup_root);
         p->found_until = INSTANT_LONG_AGO;
         p->remind = loop_timer_new(setup->loop, ask_to_end, p);
         resource_cgroup_path(setup->cgroup_root, r->group, r->config.name, p->cgroup);
@@ -455,6 +457,11 @@ static void freeze(struct resource *r)
                                                    : NULL);
 }
 
+static const char *freeze_obstacle(const struct resource *r)
+{
+        return ((const struct process *)r)->no_freezer;
+}
+
 static void thaw(struct resource *r)
 {
         of(r)->frozen = false;
@@ -676,6 +683,7 @@ const struct kind kind_process = {
         .stop = stop,
         .freeze = freeze,
         .thaw = thaw,
+        .freeze_obstacle = freeze_obstacle,
         .look = look,
         .expired = expired,
         .readiness = readiness,

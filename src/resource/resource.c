@@ -56,6 +56,7 @@ static const struct kind *const kinds[] = {
         [RESOURCE_NFS] = &kind_nfs,
         [RESOURCE_DRBD] = &kind_drbd,
         [RESOURCE_GLUSTER] = &kind_gluster,
+        [RESOURCE_ANYCAST] = &kind_anycast,
 };
 
 const char *resource_state_name(enum resource_state state)
@@ -108,21 +109,25 @@ bool resource_config_is(const struct config_resource *a, const struct config_res
 {
         bool verify = a->verify_count == b->verify_count;
 
+        if (a->bgp.daemon != b->bgp.daemon)
+                return false;
         for (size_t i = 0; verify && i < a->verify_count; i++)
                 verify = ip_equal(&a->verify[i], &b->verify[i]);
         /* The position in the file, the timeouts, the backing disk of DRBD and the key of an encrypted disk
          * are not compared, because they can change without a restart. */
         return a->kind == b->kind && !strcmp(a->name, b->name) && a->warm == b->warm &&
-               a->promotable == b->promotable && ip_equal(&a->ip, &b->ip) && a->prefix == b->prefix &&
-               !strcmp(a->device, b->device) && verify && !strcmp(a->unit, b->unit) &&
+               a->provider.kind == b->provider.kind && a->promotable == b->promotable &&
+               ip_equal(&a->ip, &b->ip) && a->prefix == b->prefix && !strcmp(a->device, b->device) &&
+               !memcmp(a->mac, b->mac, sizeof(a->mac)) && verify && !strcmp(a->unit, b->unit) &&
                (a->kind == RESOURCE_MIRROR || a->kind == RESOURCE_FILESYSTEM ||
                 strings_equal(a->argv, b->argv)) &&
                !strcmp(a->user, b->user) && !strcmp(a->directory, b->directory) &&
-               strings_equal(a->environment, b->environment) && !strcmp(a->stop_signal, b->stop_signal) &&
-               a->style == b->style && !strcmp(a->agent, b->agent) &&
-               (a->kind == RESOURCE_DRBD || !strcmp(a->disk, b->disk)) && !strcmp(a->fstype, b->fstype) &&
-               !strcmp(a->mount_options, b->mount_options) && a->guard == b->guard &&
-               !strcmp(a->lease, b->lease) && nfs_is(a, b) && director_resource_is(a->director, b->director);
+               strings_equal(a->environment, b->environment) && a->resumable == b->resumable &&
+               !strcmp(a->stop_signal, b->stop_signal) && a->style == b->style &&
+               !strcmp(a->agent, b->agent) && (a->kind == RESOURCE_DRBD || !strcmp(a->disk, b->disk)) &&
+               !strcmp(a->fstype, b->fstype) && !strcmp(a->mount_options, b->mount_options) &&
+               a->guard == b->guard && !strcmp(a->lease, b->lease) && nfs_is(a, b) &&
+               director_resource_is(a->director, b->director);
 }
 
 bool resource_is(const struct resource *r, const struct config_resource *config)

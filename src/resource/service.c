@@ -11,6 +11,7 @@
 #include "base/text.h"
 #include "problem/readiness.h"
 #include "resource/bus.h"
+#include "resource/cgroup.h"
 #include "resource/kind.h"
 #include "resource/prerequisites.h"
 #include "resource/unit_command.h"
@@ -57,8 +58,10 @@ struct service {
         /* The unit must be thawed before it can be stopped. A new haven-core assumes this, because its
          * predecessor may have frozen the unit. */
         bool may_be_frozen;
-        bool freezer_busy; /* systemd has not answered BUS_FREEZE or BUS_THAW yet. */
-        bool frozen;       /* The next start only thaws the unit. */
+        bool freezer_busy;      /* systemd has not answered BUS_FREEZE or BUS_THAW yet. */
+        bool frozen;            /* The next start only thaws the unit. */
+        bool exited;            /* At the last query, the unit was active although its process had exited. */
+        const char *no_freezer; /* Why systemd cannot freeze any unit on this machine, or NULL. */
         struct readiness readiness;
         struct unit_command command; /* The unit's command, as systemd last reported it. */
         struct prerequisites *prerequisites;
@@ -190,13 +193,26 @@ static void start(struct resource *r)
                              bus_trouble(r->world->bus));
 }
 
+static const char *freeze_obstacle(const struct resource *r)
+{
+        const struct service *s = (const struct service *)r;
+
+        if (s->no_freezer)
+                return s->no_freezer;
+        if (s->command.freeze_obstacle)
+                return s->command.freeze_obstacle;
+        return r->state == RESOURCE_STARTED && s->exited ? "the unit has no running process" : NULL;
+}
+
 /* Freezing would have no effect on a unit without a running process, such as a target or a one-shot service,
  * so such a unit must be stopped. */
 static void freeze(struct resource *r)
 {
         struct service *s = of(r);
 
-        if (!s->running)
+        if (s->no_freezer)
+                resource_freeze_ended(r, s->no_freezer);
+        else if (!s->running)
                 resource_freeze_ended(r, "the unit has no running process");
         else if (order(s, BUS_FREEZE) < 0)
                 resource_freeze_ended(r, bus_trouble(r->world->bus));
@@ -360,6 +376,7 @@ static void on_state(void *user, const struct bus_unit_state *state)
         struct resource *r = &s->r;
 
         s->running = !strcmp(state->sub, "running");
+        s->exited = !strcmp(state->sub, "exited");
         s->may_be_frozen = s->may_be_frozen && !is_down(state);
         switch (r->state) {
         case RESOURCE_STARTING: judge_start(s, state); break;
@@ -630,6 +647,7 @@ static int init(struct resource *r)
 
         s->keeps = -1;
         s->may_be_frozen = true;
+        s->no_freezer = resource_cgroup_unit_freezer_obstacle(world->setup.cgroup_root);
         s->readiness = (struct readiness){.what = "the systemd unit", .interval = QUERY_EVERY};
         if (!world->bus)
                 world->bus = bus_new(world->setup.loop);
@@ -657,6 +675,7 @@ const struct kind kind_service = {
         .stop = stop,
         .freeze = freeze,
         .thaw = thaw,
+        .freeze_obstacle = freeze_obstacle,
         .look = look,
         .expired = expired,
         .readiness = readiness,

@@ -1,4 +1,4 @@
-/* Stores the node attributes and roles of promotable agents in replicated notes, and serves the queries of
+/* Stores the node attributes and roles of OCF agents in replicated notes, and serves the queries of
  * haven-crm. */
 #include "resource/tools.h"
 
@@ -378,4 +378,10 @@ void tools_free(struct tools *t)
 const char *tools_directory(const struct tools *t)
 {
         return t->directory;
+}
+
+const char *tools_for_agent(const struct resource *r)
+{
+        return r->config.kind == RESOURCE_OCF && tools_open(r->world) == 0 ? r->world->tools->directory
+                                                                           : NULL;
 }

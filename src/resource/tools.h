@@ -1,4 +1,4 @@
-/* haven-core's side of the emulated Pacemaker tools for promotable agents, such as crm_master and
+/* haven-core's side of the emulated Pacemaker tools for OCF agents, such as crm_master and
  * crm_attribute (src/agent/crm.c). This module creates the tools in a directory that only these agents have
  * in their PATH, and answers their queries on a socket.
  *
@@ -16,6 +16,10 @@ struct tools;
 
 /* Creates world->tools, unless it already exists. Returns 0 or a negative errno. */
 int tools_open(struct resource_world *world);
+/* Returns the directory of the tools for a call of the resource's agent, and creates them if necessary.
+ * Returns NULL if the agent is one of haven's own, or if the tools are unavailable; most agents work without
+ * them. */
+const char *tools_for_agent(const struct resource *r);
 /* Frees `t`, which may be NULL. */
 void tools_free(struct tools *t);
 /* Returns the directory that contains the tools. */

@@ -11,6 +11,7 @@ struct parser {
         sd_bus_message *m;
         struct unit_command *command;
         bool has_own_root, has_own_paths, has_dynamic_user;
+        bool knows_freezer, can_freeze, is_oneshot;
 };
 
 /* The read_*() functions below parse the properties in the table `properties`. When one is called, the
@@ -95,6 +96,33 @@ static int read_dynamic_user(struct parser *p)
         return r;
 }
 
+static int read_can_freeze(struct parser *p)
+{
+        int can = 0, r = p->lib->sd_bus_message_read(p->m, "b", &can);
+
+        p->knows_freezer = true;
+        p->can_freeze = can;
+        return r;
+}
+
+static int read_type(struct parser *p)
+{
+        const char *type = "";
+        int r = p->lib->sd_bus_message_read(p->m, "s", &type);
+
+        p->is_oneshot = strcmp(type, "oneshot") == 0;
+        return r;
+}
+
+static const char *freeze_obstacle(const struct parser *p)
+{
+        if (!p->knows_freezer)
+                return "freezing a unit requires systemd 246 or later";
+        if (!p->can_freeze)
+                return "systemd cannot freeze a unit of this type";
+        return p->is_oneshot ? "the unit has Type=oneshot, and thus no running process" : NULL;
+}
+
 static const struct property {
         const char *name, *type;
         int (*read)(struct parser *p);
@@ -104,6 +132,8 @@ static const struct property {
         {"Requires", "as", read_dependencies},
         {"Wants", "as", read_dependencies},
         {"BindsTo", "as", read_dependencies},
+        {"CanFreeze", "b", read_can_freeze},
+        {"Type", "s", read_type},
         {"User", "s", read_user},
         {"DynamicUser", "b", read_dynamic_user},
         {"RootDirectory", "s", read_root},
@@ -163,5 +193,6 @@ int unit_command_read(const struct bus_library *lib, sd_bus_message *m, struct u
                 ret_command->program[0] = '\0';
         if (p.has_own_root || p.has_dynamic_user)
                 ret_command->user[0] = '\0';
+        ret_command->freeze_obstacle = freeze_obstacle(&p);
         return r;
 }

@@ -14,6 +14,7 @@ struct unit_command {
         char user[LOGIN_NAME_MAX]; /* The user; "" unless that user must exist before the unit starts. */
         /* Another command, service or mount starts first, and might provide the program. */
         bool has_preparation;
+        const char *freeze_obstacle; /* Why systemd cannot freeze the unit's processes, or NULL. */
 };
 
 /* Reads the reply to GetAll for all interfaces of a unit. Returns 0 or a negative errno. */

@@ -46,9 +46,20 @@ void address_emit(struct address *a, enum address_event event, const char *forma
 static void become_quiet(struct address *a)
 {
         for (enum due due = 0; due < DUE_COUNT; due++)
-                address_due(a, due, INSTANT_NEVER);
+                if (due != DUE_SYNC || a->ifindex) /* Without an interface, keep looking for one. */
+                        address_due(a, due, INSTANT_NEVER);
         if (a->wire)
                 wire_listen(a->wire, WIRE_DEAF);
+        vmac_select_wire(a, false);
+}
+
+/* Blocks the virtual MAC address once its last virtual IP is gone, and has its interface set down. */
+static void release_mac(const struct address *a)
+{
+        if (!a->vmac.wanted)
+                return;
+        vmac_block_if_idle(a->takeover, a->vmac.ifindex); /* Changing an existing entry cannot fail. */
+        vmac_keep(a->takeover);
 }
 
 void address_refuse(struct address *a, enum address_state state, const char *format, ...)
@@ -62,6 +73,7 @@ void address_refuse(struct address *a, enum address_state state, const char *for
         va_start(args, format);
         vsnprintf(a->text, sizeof(a->text), format, args);
         va_end(args);
+        release_mac(a);
         address_emit(a, ADDRESS_EV_REFUSED, "%s", a->text);
 }
 
@@ -79,6 +91,7 @@ void address_gone(struct address *a, enum address_state state, const char *why)
         routes_remove(a);
         address_leave_gate(a);
         address_set_state(a, state, "%s", why);
+        release_mac(a);
 }
 
 static void on_timer(uv_timer_t *timer);
@@ -178,7 +191,11 @@ void address_on_heard(void *user, const struct heard *heard)
 
         /* Ignore claims from this node. Another of its interfaces on the same network can answer for all of
          * its addresses (arp_ignore = 0). */
-        if (claim && heard->has_mac && interfaces_own_mac(&a->takeover->interfaces, heard->mac))
+        /* A virtual MAC address exists on all nodes, so a claim from it is another node's unless this node
+         * holds the address. */
+        bool other_node = a->vmac.wanted && mac_equal(heard->mac, a->vmac.mac) && !address_is_held(a);
+        if (claim && heard->has_mac && !other_node &&
+            interfaces_own_mac(&a->takeover->interfaces, heard->mac))
                 return;
         switch (a->state) {
         case ADDRESS_PROBING:
@@ -205,6 +222,7 @@ void address_set_options(struct address *a, const struct address_options *option
 
         text_copy(a->label, sizeof(a->label), options->label ? options->label : "");
         a->broadcast = options->broadcast;
+        a->metric = options->metric;
         a->announce_interval = options->announce_interval;
         a->announce_repeat = options->announce_repeat > 1 ? options->announce_repeat : 1;
         if (reschedule && address_is_held(a) && a->wire && a->carrier)
@@ -222,10 +240,12 @@ int address_new(struct takeover *t, const struct address_want *want, address_eve
                               .next = t->first,
                               .ip = want->ip,
                               .prefix = want->prefix,
+                              .without_arp = want->without_arp,
                               .on_event = on_event,
                               .user = user,
                               .state = ADDRESS_WAITING,
                               .carrier = true,
+                              .vmac = {.wanted = !mac_equal(want->mac, (struct mac){{0}}), .mac = want->mac},
                               .defended_at = INSTANT_LONG_AGO};
         if (want->device && !text_copy(a->wanted_device, sizeof(a->wanted_device), want->device)) {
                 free(a);
@@ -238,7 +258,9 @@ int address_new(struct takeover *t, const struct address_want *want, address_eve
         for (size_t i = 0; i < DUE_COUNT; i++)
                 a->due[i] = INSTANT_NEVER;
         a->burst_at = a->moved_at = INSTANT_LONG_AGO;
-        int r = locals_put(&t->floating, &(struct local_address){.ip = a->ip});
+        int r = a->vmac.wanted ? vmac_keeper_start(t) : 0;
+        if (r == 0)
+                r = locals_put(&t->floating, &(struct local_address){.ip = a->ip});
         if (r < 0) {
                 free(a);
                 return r;
@@ -273,6 +295,9 @@ void address_free(struct address *a)
         share_leave(a);
         locals_remove(&a->takeover->floating, locals_find(&a->takeover->floating, &a->ip, NULL));
         own_forget(a->takeover);
+        gate_review(a->takeover, a->ifindex);
+        vmac_leave(a);
+        vmac_keep(a->takeover);
         wire_free(a->wire);
         a->wire = NULL;
         uv_timer_stop(&a->timer);
@@ -296,6 +321,7 @@ void address_lapse(struct address *a)
         a->lapsed = true;
         a->lease_end = INSTANT_LONG_AGO;
         a->taking = a->probe_early = false;
+        release_mac(a);
         if (address_is_held(a))
                 takeover_gate_guard(a->takeover, &a->ip, a->prefix, false);
         else if (a->state == ADDRESS_PROBING)
@@ -322,13 +348,13 @@ void address_announce(struct address *a)
 static int remove_it(struct address *a)
 {
         struct netlink *requests = &a->takeover->requests;
-        int r = netlink_address_remove(requests, &a->ip, a->prefix, a->ifindex);
+        int r = netlink_address_remove(requests, &a->ip, a->prefix, address_home(a));
 
         if (r != -EPERM)
                 return r == -EADDRNOTAVAIL || r == -ENODEV ? 0 : r;
         struct interfaces now = {0};
         bool gone = netlink_dump(requests, RTM_GETADDR, interfaces_collect, &now) == 0 &&
-                    !interfaces_has(&now, a->ifindex, &a->ip);
+                    !interfaces_has(&now, address_home(a), &a->ip);
         interfaces_free(&now);
         return gone ? 0 : r;
 }
@@ -358,7 +384,7 @@ static void tell_clients(struct address *a)
 
 int address_release(struct address *a)
 {
-        struct local_address local = {.ifindex = a->ifindex, .ip = a->ip, .prefix = a->prefix};
+        struct local_address local = {.ifindex = address_home(a), .ip = a->ip, .prefix = a->prefix};
         char ip[IP_TEXT];
         int r = 0;
 
@@ -367,7 +393,7 @@ int address_release(struct address *a)
         /* Mark the lease as expired, so that no late event announces or restores the address. */
         a->lease_end = INSTANT_LONG_AGO;
         routes_remove(a);
-        if (a->ifindex)
+        if (address_home(a))
                 r = remove_it(a);
         become_quiet(a);
         if (r < 0) {
@@ -381,6 +407,7 @@ int address_release(struct address *a)
                 address_set_state(a, ADDRESS_ABSENT, "not assigned: released");
         else
                 address_set_state(a, ADDRESS_WAITING, "%s", a->carrier_text);
+        release_mac(a);
         address_emit(a, ADDRESS_EV_RELEASED, "%s was removed from %s", ip_format(&a->ip, ip),
                      a->ifindex ? a->device : "this host");
         return 0;

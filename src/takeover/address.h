@@ -7,6 +7,7 @@
 #pragma once
 
 #include "takeover/gate.h"
+#include "takeover/gate_ahead.h"
 #include "takeover/interfaces.h"
 #include "takeover/netlink.h"
 #include "takeover/segment.h"
@@ -70,6 +71,24 @@ struct survey {
         bool round_over;
 };
 
+/* The delay before a failed change of a macvlan interface is repeated. */
+#define VMAC_RETRY span_s(2)
+
+/* The virtual MAC address of a virtual IP (vmac.c). */
+struct vmac {
+        bool wanted; /* The virtual IP has a virtual MAC address. */
+        struct mac mac;
+        char name[IFNAMSIZ]; /* The macvlan interface; "" while the parent is unknown. */
+        unsigned ifindex;    /* 0 while that interface does not exist. */
+        bool configured;     /* Its sysctls have been set. */
+        int error;           /* Why the interface cannot be set up, or 0. */
+        instant retry_at;
+        /* While the address is held, its `wire` is that of the macvlan (`selected`), and otherwise that of
+         * the parent. The other one is kept open, because opening and closing a packet socket is slow. */
+        struct wire *other_wire;
+        bool selected;
+};
+
 struct address {
         struct takeover *takeover;
         struct address *next;
@@ -77,10 +96,12 @@ struct address {
         struct ip ip;
         uint8_t prefix;
         char wanted_device[IFNAMSIZ]; /* "" selects the interface whose network covers the address. */
+        bool had_subnet; /* An interface has been in the address's network since this object was created. */
         struct ip verify[ASK_MAX];
         size_t verify_count;
         char label[IFNAMSIZ];
         struct ip broadcast;
+        uint32_t metric;
         span announce_interval;
         int announce_repeat;
         struct route route[ADDRESS_ROUTES_MAX];
@@ -100,6 +121,8 @@ struct address {
         bool carrier;
         char carrier_text[ADDRESS_TEXT]; /* The reason why there is no carrier. */
         struct wire *wire;               /* NULL on an interface without neighbors, such as lo or a tunnel. */
+
+        struct vmac vmac;
 
         uv_timer_t timer;
         instant due[DUE_COUNT];
@@ -151,6 +174,7 @@ struct address {
         bool cut_off;         /* The value last reported to `on_cut_off`. */
         address_cut_off_fn *on_cut_off;
         bool skip_probe;
+        bool without_arp;
         struct conflict conflict;
 
         /* A ring buffer of the times at which other software removed the address. */
@@ -181,6 +205,12 @@ struct promotion {
         bool promotes;
 };
 
+/* The cached interface of the default route (place.c). */
+struct default_route {
+        unsigned ifindex; /* 0 if there is no default route. */
+        instant until;
+};
+
 struct takeover {
         uv_loop_t *loop;
         struct netlink requests;
@@ -191,9 +221,14 @@ struct takeover {
         struct address *first;
         struct locals floating; /* The addresses of the list `first`, indexed by IP address. */
         struct promotion promotion;
-        struct gate *gate;        /* The lease filter; NULL if it is off or unavailable. */
-        struct gate_ahead *ahead; /* NULL if TCX programs are not monitored. */
-        bool gated;               /* The lease filter is attached to every interface. */
+        struct default_route default_route[2]; /* For IPv4 and IPv6. */
+        struct gate *gate;                     /* The lease filter; NULL if it is off or unavailable. */
+        struct gate_ahead *ahead;              /* The thread that attaches the filter through TCX, or NULL. */
+        bool tcx_only;                         /* That thread attaches the filter to new interfaces. */
+        unsigned beaten; /* An interface on which another program runs before the filter, or 0. */
+        char beaten_text[GATE_AHEAD_TEXT];
+        char *gate_exclude; /* Patterns of interface names, each ended by a NUL, then ""; may be NULL. */
+        bool gated;         /* The lease filter is attached to every interface. */
         bool gate_required;
         struct neighbours neighbours[2]; /* For IPv4 and IPv6. */
         instant write_at;                /* The last assigned time slot for a lifetime update (lease.c). */
@@ -201,6 +236,8 @@ struct takeover {
         /* When this struct was created. Everything in `interfaces` was read from the kernel after this
          * time. */
         instant began;
+        uint32_t instance;               /* Distinguishes this havend from others in the network namespace. */
+        struct vmac_keeper *vmac_keeper; /* NULL until a virtual MAC address is used. */
         struct share *share;
         struct survey survey;
         char aged_text[ADDRESS_TEXT + 40]; /* The buffer for the result of verify_text(). */
@@ -262,6 +299,10 @@ void share_leave(struct address *a);
 /* Attaches the lease filter to the interfaces that lack it (gate_keep.c). Call it when the interfaces have
  * changed. */
 void gate_keep(struct takeover *t);
+/* Returns true if the lease filter is about to be attached to the interface, but is not attached yet. */
+bool gate_is_pending(struct takeover *t, unsigned ifindex);
+/* Call this function when an address has entered or left the interface. */
+void gate_review(struct takeover *t, unsigned ifindex);
 
 /* Adds the address to the kernel or renews its lifetime there, together with its routes (lease.c). Returns 0
  * or a negative errno. */
@@ -287,6 +328,32 @@ void routes_remove(struct address *a);
 void routes_tell(struct address *a);
 /* Returns the gateway of the address's own default route, or NULL. */
 const struct ip *routes_gateway(const struct address *a);
+
+/* Defined in vmac.c. */
+/* Returns the interface on which the address is configured while it is held, or 0 if that does not exist. */
+unsigned address_home(const struct address *a);
+/* Finds the macvlan interface for the address's present parent. The address must not be held. */
+void vmac_enter(struct address *a);
+void vmac_leave(struct address *a);
+void vmac_select_wire(struct address *a, bool macvlan);
+/* Returns true, with the reason in `text`, if this node cannot use the address's virtual MAC address. */
+bool vmac_fault(const struct address *a, char text[static ADDRESS_TEXT]);
+/* Returns true if the macvlan interface is up and has the lease filter. Requests both otherwise. */
+bool vmac_is_ready(struct address *a);
+/* The following functions change the lease filter, and return 0 or a negative errno. vmac_permit() lets the
+ * address's MAC address pass until the lease expires. */
+int vmac_permit(struct address *a);
+/* Applies the state of a virtual IP in the filter to the macvlan interface that has the address, if any. */
+int vmac_guard(struct takeover *t, const struct ip *ip, bool leased);
+/* Blocks the MAC address of a macvlan interface, unless an address is held on that interface. */
+int vmac_block_if_idle(struct takeover *t, unsigned ifindex);
+void vmac_block_all(struct takeover *t);
+
+/* Defined in vmac_keep.c. */
+int vmac_keeper_start(struct takeover *t);
+void vmac_keeper_free(struct vmac_keeper *k);
+/* Schedules a review of the macvlan interfaces. Call it when one of them might have to change. */
+void vmac_keep(struct takeover *t);
 
 /* Defined in own.c. */
 /* Invalidates the cache of the node's own addresses, because the set of virtual IPs has changed. */

@@ -69,7 +69,8 @@ void conflict_evaluate(struct address *a, instant now)
                 a->role.holder == HOLDER_PEER ? segment_query(a->segment, &a->role.peer) : NULL;
         bool comparable = a->role.holder != HOLDER_PEER || (peer && peer->mac_count > 0);
         for (size_t i = 0; comparable && i < q->mac_count; i++)
-                if (!has_mac(peer, q->mac[i]))
+                if (!has_mac(peer, q->mac[i]) &&
+                    !(peer && a->vmac.wanted && mac_equal(q->mac[i], a->vmac.mac)))
                         other = &q->mac[i];
         c->rounds = other ? c->rounds + 1 : 0;
         if (other) {

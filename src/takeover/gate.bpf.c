@@ -56,6 +56,14 @@ struct {
         __type(value, struct gate_entry);
 } gate_guarded SEC(".maps");
 
+struct {
+        __uint(type, BPF_MAP_TYPE_HASH);
+        __uint(max_entries, GATE_ADDRESSES_MAX);
+        __uint(map_flags, BPF_F_NO_PREALLOC);
+        __type(key, struct gate_mac_key);
+        __type(value, __u8);
+} gate_macs SEC(".maps");
+
 enum way { IN, OUT };
 
 /* How a packet concerns the address: as its source or destination (TRAFFIC), or as the subject of ARP or
@@ -175,12 +183,26 @@ static __always_inline bool ipv6_is_shut(struct __sk_buff *skb, __u32 at, enum w
                is_shut_v6(skb, icmp + 8, way, DISCOVERY);
 }
 
+/* Returns true if the frame is to or from a virtual MAC address that this node must not use. */
+static __always_inline bool mac_is_shut(struct __sk_buff *skb, enum way way)
+{
+        struct gate_mac_key key = {.ifindex = skb->ifindex};
+
+        if (!gate_shared.has_macs ||
+            bpf_skb_load_bytes(skb, way == IN ? 0 : ETH_ALEN, key.mac, ETH_ALEN) != 0)
+                return false;
+        const __u8 *mode = bpf_map_lookup_elem(&gate_macs, &key);
+        return mode && (*mode != GATE_LEASED || bpf_ktime_get_boot_ns() >= gate_shared.lease_end_ns);
+}
+
 static __always_inline int judge(struct __sk_buff *skb, enum way way)
 {
         __be16 protocol = (__be16)skb->protocol, tag[2];
         bool shut = false;
         __u32 at = 0;
 
+        if (mac_is_shut(skb, way))
+                return TC_ACT_SHOT;
         for (int i = 0; i < VLAN_TAGS_MAX; i++) {
                 if (protocol != bpf_htons(ETH_P_8021Q) && protocol != bpf_htons(ETH_P_8021AD))
                         break;

@@ -36,6 +36,7 @@ struct gate {
         struct bpf_object *bpf;
         int program[GATE_WAYS];     /* The descriptors of the programs, owned by `bpf`. */
         int guarded;                /* The descriptor of the map gate_guarded, owned by `bpf`. */
+        int macs;                   /* The same for the map gate_macs. */
         struct gate_shared *shared; /* A mapping of the programs' only global variable. */
         uint32_t instance;
 };
@@ -150,6 +151,30 @@ void gate_serve(struct gate *g, const struct ip *ip)
         set_entry(g, ip, &entry);
 }
 
+static struct gate_mac_key mac_key_of(unsigned ifindex, struct mac mac)
+{
+        struct gate_mac_key key = {.ifindex = ifindex};
+
+        memcpy(key.mac, mac.bytes, sizeof(key.mac));
+        return key;
+}
+
+int gate_guard_mac(struct gate *g, unsigned ifindex, struct mac mac, bool leased)
+{
+        const struct gate_mac_key key = mac_key_of(ifindex, mac);
+        const uint8_t mode = leased ? GATE_LEASED : GATE_SHUT;
+
+        __atomic_store_n(&g->shared->has_macs, 1, __ATOMIC_RELEASE);
+        return bpf_map_update_elem(g->macs, &key, &mode, BPF_ANY);
+}
+
+void gate_forget_mac(struct gate *g, unsigned ifindex, struct mac mac)
+{
+        const struct gate_mac_key key = mac_key_of(ifindex, mac);
+
+        bpf_map_delete_elem(g->macs, &key);
+}
+
 static void forget(struct gate *g, const struct ip *ip)
 {
         struct gate_key key = key_of(ip);
@@ -223,7 +248,9 @@ static int find_parts(struct gate *g)
         const struct bpf_map *globals = bpf_object__find_map_by_name(g->bpf, OBJECT_NAME ".bss");
 
         g->guarded = bpf_object__find_map_fd_by_name(g->bpf, "gate_guarded");
-        if (!in || !out || !globals || bpf_map__value_size(globals) != sizeof(*g->shared) || g->guarded < 0)
+        g->macs = bpf_object__find_map_fd_by_name(g->bpf, "gate_macs");
+        if (!in || !out || g->macs < 0 || !globals || bpf_map__value_size(globals) != sizeof(*g->shared) ||
+            g->guarded < 0)
                 return -ENOENT;
         g->program[GATE_IN] = bpf_program__fd(in);
         g->program[GATE_OUT] = bpf_program__fd(out);
@@ -308,6 +335,7 @@ const char *gate_hang_error(int error)
         case -ENOENT:
                 return "the kernel lacks the clsact qdisc or the bpf classifier (modules sch_ingress, "
                        "cls_bpf)";
+        case GATE_EXCLUDED: return "the interface has a virtual IP, but is listed in 'gate-exclude'";
         case -EPERM: return "permission denied; CAP_NET_ADMIN is required";
         default: return strerror(-error);
         }
@@ -348,7 +376,7 @@ int gate_each_left(uint32_t instance, struct netlink *n, unsigned ifindex, gate_
         struct gate_entry entry;
         uint32_t id;
 
-        if (gate_hook_find(n, ifindex, instance, GATE_IN, &id) < 0)
+        if (gate_hook_find(n, ifindex, instance, true, &id) < 0)
                 return 0;
         int map = guarded_of(id);
         if (map < 0)

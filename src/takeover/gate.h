@@ -14,8 +14,10 @@
 #include "base/instant.h"
 #include "base/ip.h"
 #include "takeover/gate_hook.h"
+#include "takeover/mac.h"
 #include "takeover/netlink.h"
 
+#include <errno.h>
 #include <stdbool.h>
 #include <stddef.h>
 
@@ -47,15 +49,20 @@ void gate_leave(struct gate *g, const struct ip *ip, bool served);
  * gate_leave() had been called with `served`. Does nothing for other addresses. */
 void gate_serve(struct gate *g, const struct ip *ip);
 
+/* Registers a virtual MAC address on its macvlan interface, like gate_guard(). Returns 0 or a negative
+ * errno. */
+int gate_guard_mac(struct gate *g, unsigned ifindex, struct mac mac, bool leased);
+void gate_forget_mac(struct gate *g, unsigned ifindex, struct mac mac);
+
 /* Tests whether an Ethernet frame would be dropped now. Returns 0 or a negative errno. */
 int gate_try(struct gate *g, enum gate_way way, const void *frame, size_t size, bool *ret_dropped);
 
 /* Stores the descriptors of the two programs, which remain valid as long as `g` exists. */
 void gate_programs(const struct gate *g, int ret_program[static GATE_WAYS]);
-/* Attaches the filter to one interface, replacing that of an earlier process. Returns 0 or a negative
- * errno. */
+/* Attaches the filter to one interface in clsact. Returns 0 or a negative errno. */
 int gate_hang(struct gate *g, struct netlink *n, unsigned ifindex);
-/* Returns an explanation for an error of gate_hang(). */
+/* Returns an explanation for an error of gate_hang(), or for GATE_EXCLUDED. */
+#define GATE_EXCLUDED (-ECANCELED)
 const char *gate_hang_error(int error);
 
 /* gate_each_left() calls `on_found` for each address in the filter that an earlier process has attached to
@@ -65,6 +72,6 @@ typedef void gate_found_fn(void *user, const struct ip *ip, uint8_t prefix);
 int gate_each_left(uint32_t instance, struct netlink *n, unsigned ifindex, gate_found_fn *on_found,
                    void *user);
 
-/* Detaches this instance's filter from all interfaces (gate_sweep.c). Needs neither libbpf nor a struct
- * gate. */
+/* Disarms this instance's filter and detaches it from all interfaces, which is slow (gate_sweep.c). Also
+ * deletes the unused interfaces of virtual MAC addresses. Needs neither libbpf nor a struct gate. */
 int gate_sweep(uint32_t instance);

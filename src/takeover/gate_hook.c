@@ -110,26 +110,58 @@ static int filter_get(struct netlink *n, unsigned ifindex, enum gate_way way, ui
         return r < 0 || *ret_id == 0 ? -ENOENT : 0;
 }
 
-int gate_hook_find(struct netlink *n, unsigned ifindex, uint32_t instance, enum gate_way way,
-                   uint32_t *ret_id)
-{
-        int r = filter_get(n, ifindex, way, handle_of(instance, OUR_CLSACT), ret_id);
-
-        return r == 0 ? 0 : filter_get(n, ifindex, way, handle_of(instance, OTHERS_CLSACT), ret_id);
-}
-
-/* Replaces the lease filter that an earlier haven-core has attached through TCX (gate_ahead.h), if there is
- * one. No process renews that program's deadline anymore, so it would soon block the addresses. */
-static int replace_ahead(unsigned ifindex, enum gate_way way, uint32_t instance, int program)
+/* Returns a descriptor of this instance's TCX program, or -ENOENT. */
+static int open_tcx(unsigned ifindex, enum gate_way way, uint32_t instance)
 {
         struct tcx_list list;
-        int old = tcx_list(ifindex, way, &list) < 0 ? -ENOENT : tcx_find_gate(&list, instance);
 
-        if (old < 0)
+        return tcx_list(ifindex, way, &list) < 0 ? -ENOENT : tcx_find_gate(&list, instance);
+}
+
+int gate_hook_find(struct netlink *n, unsigned ifindex, uint32_t instance, bool tcx_too, uint32_t *ret_id)
+{
+        for (enum gate_way way = 0; way < GATE_WAYS; way++) {
+                if (filter_get(n, ifindex, way, handle_of(instance, OUR_CLSACT), ret_id) == 0 ||
+                    filter_get(n, ifindex, way, handle_of(instance, OTHERS_CLSACT), ret_id) == 0)
+                        return 0;
+                int program = tcx_too ? open_tcx(ifindex, way, instance) : -ENOENT;
+                if (program < 0)
+                        continue;
+                *ret_id = tcx_program_id(program);
+                close(program);
                 return 0;
-        int r = tcx_program_id(old) == tcx_program_id(program) ? 0 : tcx_replace(ifindex, way, old, program);
-        close(old);
-        return r;
+        }
+        return -ENOENT;
+}
+
+/* Returns 1 if the direction has a program, 0 if not, or a negative errno. */
+static int replace_one(struct netlink *n, unsigned ifindex, enum gate_way way, uint32_t instance, int program)
+{
+        int old = open_tcx(ifindex, way, instance), r = 0;
+        bool found = old >= 0;
+        uint32_t id;
+
+        if (old >= 0) {
+                if (tcx_program_id(old) != tcx_program_id(program))
+                        r = tcx_replace(ifindex, way, old, program);
+                close(old);
+        }
+        for (uint32_t whose = OTHERS_CLSACT; whose <= OUR_CLSACT && r == 0; whose++) {
+                if (filter_get(n, ifindex, way, handle_of(instance, whose), &id) < 0)
+                        continue;
+                found = true;
+                r = filter_set(n, ifindex, way, handle_of(instance, whose), program);
+        }
+        return r < 0 ? r : found;
+}
+
+int gate_hook_replace(struct netlink *n, unsigned ifindex, uint32_t instance,
+                      const int program[static GATE_WAYS])
+{
+        int in = replace_one(n, ifindex, GATE_IN, instance, program[GATE_IN]);
+        int out = replace_one(n, ifindex, GATE_OUT, instance, program[GATE_OUT]);
+
+        return in < out ? in : out;
 }
 
 int gate_hook_hang(struct netlink *n, unsigned ifindex, uint32_t instance,
@@ -148,8 +180,6 @@ int gate_hook_hang(struct netlink *n, unsigned ifindex, uint32_t instance,
         }
         for (enum gate_way way = 0; r == 0 && way < GATE_WAYS; way++)
                 r = filter_set(n, ifindex, way, handle_of(instance, whose), program[way]);
-        for (enum gate_way way = 0; r == 0 && way < GATE_WAYS; way++)
-                r = replace_ahead(ifindex, way, instance, program[way]);
         return r;
 }
 
@@ -175,13 +205,12 @@ static bool is_empty(struct netlink *n, unsigned ifindex)
         return r == 0 && count == 0;
 }
 
-static int take_off_ahead(unsigned ifindex, uint32_t instance)
+static int take_off_tcx(unsigned ifindex, uint32_t instance)
 {
         int result = 0;
 
         for (enum gate_way way = 0; way < GATE_WAYS; way++) {
-                struct tcx_list list;
-                int old = tcx_list(ifindex, way, &list) < 0 ? -ENOENT : tcx_find_gate(&list, instance);
+                int old = open_tcx(ifindex, way, instance);
                 if (old < 0)
                         continue;
                 int r = tcx_take_off(ifindex, way, old);
@@ -192,9 +221,9 @@ static int take_off_ahead(unsigned ifindex, uint32_t instance)
         return result;
 }
 
-int gate_hook_take_off(struct netlink *n, unsigned ifindex, uint32_t instance)
+int gate_hook_take_off_clsact(struct netlink *n, unsigned ifindex, uint32_t instance)
 {
-        int result = take_off_ahead(ifindex, instance);
+        int result = 0;
 
         for (uint32_t whose = OTHERS_CLSACT; whose <= OUR_CLSACT; whose++) {
                 bool was_there = false;
@@ -216,4 +245,11 @@ int gate_hook_take_off(struct netlink *n, unsigned ifindex, uint32_t instance)
                         clsact_request(n, RTM_DELQDISC, 0, ifindex);
         }
         return result;
+}
+
+int gate_hook_take_off(struct netlink *n, unsigned ifindex, uint32_t instance)
+{
+        int tcx = take_off_tcx(ifindex, instance), clsact = gate_hook_take_off_clsact(n, ifindex, instance);
+
+        return tcx < 0 ? tcx : clsact;
 }

@@ -10,13 +10,21 @@
 struct gate_shared {
         __u64 lease_end_ns; /* The lease expiry on CLOCK_BOOTTIME. */
         __u32 instance;     /* Identifies the havend that loaded the filter. */
-        __u32 unused;
+        __u32 has_macs;     /* Nonzero once the map gate_macs has had an entry. */
 };
 
 /* An address as a map key. IPv4 is stored as ::ffff:a.b.c.d, which no packet carries, because this mapping is
  * used only inside a host (RFC 4291 2.5.5.2). */
 struct gate_key {
         __u8 bytes[16];
+};
+
+/* A virtual MAC address on its macvlan interface, as a map key. The value is GATE_LEASED or GATE_SHUT. The
+ * interface is part of the key, because a bridge on this node must still forward the active node's frames. */
+struct gate_mac_key {
+        __u32 ifindex;
+        __u8 mac[6];
+        __u8 unused[2];
 };
 
 enum gate_mode {

@@ -84,8 +84,8 @@ static void link_drop(struct interfaces *all, unsigned index)
 static bool differs(const struct link *a, const struct link *b)
 {
         return strcmp(a->name, b->name) != 0 || !mac_equal(a->mac, b->mac) ||
-               a->speaks_arp != b->speaks_arp || a->carrier != b->carrier ||
-               memcmp(a->other_name, b->other_name, sizeof(a->other_name)) != 0;
+               a->speaks_arp != b->speaks_arp || a->carrier != b->carrier || a->up != b->up ||
+               a->in_vrf != b->in_vrf || memcmp(a->other_name, b->other_name, sizeof(a->other_name)) != 0;
 }
 
 static void read_other_names(struct link *link, const struct nlattr *list)
@@ -100,6 +100,21 @@ static void read_other_names(struct link *link, const struct nlattr *list)
                     !memchr(name, '\0', mnl_attr_get_payload_len(attribute)) || strlen(name) >= IFNAMSIZ)
                         continue;
                 text_copy(link->other_name[count++], IFNAMSIZ, name);
+        }
+}
+
+static void read_kinds(struct link *link, const struct nlattr *info)
+{
+        const struct nlattr *attribute;
+
+        mnl_attr_for_each_nested(attribute, info)
+        {
+                if (mnl_attr_validate(attribute, MNL_TYPE_NUL_STRING) != 0)
+                        continue;
+                if (mnl_attr_get_type(attribute) == IFLA_INFO_KIND)
+                        link->macvlan = strcmp(mnl_attr_get_str(attribute), "macvlan") == 0;
+                if (mnl_attr_get_type(attribute) == IFLA_INFO_SLAVE_KIND)
+                        link->in_vrf = strcmp(mnl_attr_get_str(attribute), "vrf") == 0;
         }
 }
 
@@ -123,7 +138,7 @@ static int apply_link(struct interfaces *all, const struct nlmsghdr *message)
         const struct link before = *link;
         /* The list of alternative names is applied after the loop, because kernels differ in the order of the
          * attributes. */
-        const struct nlattr *other_names = NULL;
+        const struct nlattr *other_names = NULL, *kinds = NULL;
         bool complete = false;
         mnl_attr_for_each(attribute, message, sizeof(*head))
         {
@@ -144,6 +159,11 @@ static int apply_link(struct interfaces *all, const struct nlmsghdr *message)
                                 memcpy(&link->operstate, value, size);
                         complete = true;
                         break;
+                case IFLA_LINK:
+                        if (size == sizeof(link->parent))
+                                memcpy(&link->parent, value, size);
+                        break;
+                case IFLA_LINKINFO: kinds = attribute; break;
                 case IFLA_PROP_LIST: other_names = attribute; break;
                 default: break;
                 }
@@ -154,9 +174,16 @@ static int apply_link(struct interfaces *all, const struct nlmsghdr *message)
                 memset(link->other_name, 0, sizeof(link->other_name));
         if (other_names)
                 read_other_names(link, other_names);
+        link->in_vrf &= !complete;
+        if (kinds)
+                read_kinds(link, kinds);
         link->speaks_arp = head->ifi_type == ARPHRD_ETHER && !(head->ifi_flags & IFF_NOARP);
+        link->infiniband = head->ifi_type == ARPHRD_INFINIBAND;
+        link->up = head->ifi_flags & IFF_UP;
         link->carrier = (head->ifi_flags & IFF_UP) && (head->ifi_flags & FLAG_LOWER_UP) &&
                         (link->operstate == OPERSTATE_UP || link->operstate == OPERSTATE_UNKNOWN);
+        if (strcmp(before.name, link->name) != 0)
+                link->hook_tried = false; /* The name decides whether the interface is excluded. */
         all->changes += differs(&before, link);
         return 0;
 }

@@ -21,12 +21,21 @@ struct link {
         char name[IFNAMSIZ];
         char other_name[LINK_NAMES][IFNAMSIZ]; /* The alternative names, up to the first empty one. */
         struct mac mac;
+        bool was_down;     /* unresolved_retry() last saw the interface without a carrier. */
         uint8_t operstate; /* The RFC 2863 operational state, in Linux's numbering. */
         bool speaks_arp;   /* An Ethernet with neighbors, unlike lo, a dummy interface or a tunnel. */
-        bool carrier;      /* The interface is up and has a link. */
+        bool infiniband;   /* IP over InfiniBand, which has neighbors that haven cannot announce to. */
+        bool macvlan;
+        bool in_vrf;
+        unsigned parent; /* The underlying interface of a macvlan or VLAN; otherwise 0. */
+        bool up;         /* The administrative state. */
+        bool carrier;    /* The interface is up and has a link. */
         /* Attaching the lease filter was attempted; cleared when any tc filter is removed. */
         bool hook_tried;
-        int hook_error; /* The error of that attempt, or 0. */
+        int hook_error;    /* The error of that attempt, or 0. */
+        bool hook_pending; /* The filter is not attached yet, and the thread of gate_ahead.h will attach it. */
+        bool hook_known;   /* The interface has been examined before. */
+        bool hook_excluded; /* The interface is not to have the filter. */
 };
 
 struct interfaces {

@@ -70,14 +70,15 @@ int lease_write(struct address *a, instant now)
         char label[IFNAMSIZ];
         struct netlink_address wanted = {.ip = a->ip,
                                          .prefix = a->prefix,
-                                         .ifindex = a->ifindex,
+                                         .ifindex = address_home(a),
                                          .valid_s = seconds_left(a, now),
                                          .broadcast = a->broadcast,
+                                         .metric = a->metric,
                                          .label = label_of(a, label)};
 
         wanted.no_route = own_brings_route(a);
         int r = netlink_address_set(&t->requests, &wanted);
-        struct local_address there = {.ifindex = a->ifindex,
+        struct local_address there = {.ifindex = address_home(a),
                                       .ip = a->ip,
                                       .prefix = a->prefix,
                                       .no_route = wanted.no_route,
@@ -148,7 +149,7 @@ void lease_refresh(struct address *a, instant now)
 int lease_adopt(struct address *a, instant now)
 {
         struct takeover *t = a->takeover;
-        const struct local_address *here = interfaces_find(&t->interfaces, a->ifindex, &a->ip);
+        const struct local_address *here = interfaces_find(&t->interfaces, address_home(a), &a->ip);
 
         if (!may_live_longer(a) || !here || here->valid_s == NETLINK_FOREVER || !takeover_rests(t))
                 return lease_write(a, now);

@@ -19,7 +19,7 @@ gate_bytes = custom_target('gate.bpf.inc', input: gate_object, output: 'gate.bpf
 
 takeover_lib = static_library('takeover', 'address.c', 'announce.c', 'arp.c', 'conflict.c', 'connections.c', 'ears.c', 'filter.c', 'gate.c', 'gate_ahead.c', 'gate_hook.c', 'gate_keep.c',
                               'gate_sweep.c', gate_bytes, 'heard.c', 'interfaces.c',
-                              'lease.c', 'locals.c', 'ndp.c', 'netlink.c', 'netlink_route.c', 'own.c', 'place.c', 'probe.c', 'remove.c', 'restore.c', 'routes.c', 'said.c', 'schedule.c', 'segment.c', 'share.c', 'survey.c', 'take.c', 'takeover.c', 'tcx.c',
-                              'verify.c', 'watch.c', 'wire.c',
-                              dependencies: [base, bpf, mnl, uv])
-takeover = declare_dependency(link_with: takeover_lib, dependencies: [base, bpf, mnl, uv], include_directories: inc)
+                              'lease.c', 'locals.c', 'ndp.c', 'netlink.c', 'netlink_route.c', 'own.c', 'place.c', 'probe.c', 'remove.c', 'restore.c', 'routes.c', 'said.c', 'schedule.c', 'segment.c', 'share.c', 'survey.c', 'take.c', 'takeover.c', 'tcx.c', 'unresolved.c',
+                              'verify.c', 'vmac.c', 'vmac_keep.c', 'vmac_link.c', 'watch.c', 'wire.c',
+                              dependencies: [base, bpf, child, mnl, uv])
+takeover = declare_dependency(link_with: takeover_lib, dependencies: [base, bpf, child, mnl, uv], include_directories: inc)

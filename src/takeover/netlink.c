@@ -164,6 +164,8 @@ int netlink_address_set(struct netlink *n, const struct netlink_address *a)
                 put_ip(request, IFA_BROADCAST, &a->broadcast);
         else
                 put_broadcast(request, &a->ip, a->prefix);
+        if (a->metric)
+                mnl_attr_put_u32(request, IFA_RT_PRIORITY, a->metric);
         if (a->label)
                 mnl_attr_put_strz(request, IFA_LABEL, a->label);
         mnl_attr_put_u32(request, IFA_FLAGS,
@@ -247,31 +249,40 @@ int netlink_dump(struct netlink *n, uint16_t type, mnl_cb_t on_message, void *us
         return error;
 }
 
+struct next_hop {
+        struct ip gateway; /* The family is 0 if the route has no gateway. */
+        unsigned ifindex;
+};
+
 static int on_route(const struct nlmsghdr *message, void *user)
 {
-        struct ip *gateway = user;
+        struct next_hop *hop = user;
         const struct rtmsg *head = mnl_nlmsg_get_payload(message);
         const struct nlattr *attribute;
 
         mnl_attr_for_each(attribute, message, sizeof(*head))
         {
+                if (mnl_attr_get_type(attribute) == RTA_OIF && head->rtm_type == RTN_UNICAST &&
+                    mnl_attr_validate(attribute, MNL_TYPE_U32) == 0)
+                        hop->ifindex = mnl_attr_get_u32(attribute);
                 if (mnl_attr_get_type(attribute) != RTA_GATEWAY)
                         continue;
                 struct ip ip = {.family = head->rtm_family};
                 if (mnl_attr_get_payload_len(attribute) != ip_size(&ip))
                         continue;
                 memcpy(ip.bytes, mnl_attr_get_payload(attribute), ip_size(&ip));
-                *gateway = ip;
+                hop->gateway = ip;
         }
         return MNL_CB_OK;
 }
 
-int netlink_gateway(struct netlink *n, sa_family_t family, unsigned ifindex, struct ip *ret_gateway)
+/* Finds the default route on the interface, or on any interface if `ifindex` is 0. */
+static int default_route(struct netlink *n, sa_family_t family, unsigned ifindex, struct next_hop *ret_hop)
 {
         char buffer[NETLINK_REQUEST_SIZE];
         struct nlmsghdr *request = netlink_begin(n, buffer, RTM_GETROUTE, NLM_F_ACK);
         struct rtmsg *head = mnl_nlmsg_put_extra_header(request, sizeof(*head));
-        struct ip gateway = {0}, far;
+        struct ip far;
 
         /* Look up the route to one remote address instead of dumping the table, which would take seconds with
          * a full Internet table. The address belongs to a root name server, but nothing is sent to it. */
@@ -281,13 +292,28 @@ int netlink_gateway(struct netlink *n, sa_family_t family, unsigned ifindex, str
         head->rtm_dst_len = (uint8_t)(ip_size(&far) * 8);
         put_ip(request, RTA_DST, &far);
         mnl_attr_put_u32(request, RTA_OIF, ifindex);
-        r = netlink_run(n, request, on_route, &gateway);
+        *ret_hop = (struct next_hop){0};
+        return netlink_run(n, request, on_route, ret_hop);
+}
+
+int netlink_gateway(struct netlink *n, sa_family_t family, unsigned ifindex, struct ip *ret_gateway)
+{
+        struct next_hop hop;
+        int r = default_route(n, family, ifindex, &hop);
+
         if (r < 0)
                 return r;
-        if (gateway.family == 0)
+        if (hop.gateway.family == 0)
                 return -ENOENT;
-        *ret_gateway = gateway;
+        *ret_gateway = hop.gateway;
         return 0;
+}
+
+unsigned netlink_default_interface(struct netlink *n, sa_family_t family)
+{
+        struct next_hop hop;
+
+        return default_route(n, family, 0, &hop) < 0 ? 0 : hop.ifindex;
 }
 
 struct neighbour_list {

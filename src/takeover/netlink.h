@@ -34,6 +34,7 @@ struct netlink_address {
         bool passive;        /* The address is used as a source only by sockets that request it. */
         const char *label;   /* IPv4 only; NULL for the name of the interface. */
         struct ip broadcast; /* IPv4 only; derived from the prefix if the family is 0. */
+        uint32_t metric;     /* The metric of the route to the address's network; 0 for the default. */
 };
 
 int netlink_open(struct netlink *n);
@@ -65,6 +66,8 @@ struct netlink_route {
 int netlink_route_add(struct netlink *n, const struct netlink_route *r);
 /* Removes the route. Returns -ESRCH if the route does not exist. */
 int netlink_route_remove(struct netlink *n, const struct netlink_route *r);
+/* Removes all of haven's routes to the host `ip` from the main table, whatever their metric. */
+int netlink_route_flush(struct netlink *n, const struct ip *ip);
 /* Adds a rule that routes packets from `ip` by `table` first. Returns -EEXIST if the rule already exists. */
 int netlink_rule_add(struct netlink *n, const struct ip *ip, uint32_t table);
 /* Removes the rule. Returns -ENOENT if the rule does not exist. */
@@ -78,6 +81,8 @@ int netlink_dump(struct netlink *n, uint16_t type, mnl_cb_t on_message, void *us
 
 /* Finds the default gateway on the interface. Returns -ENOENT if there is none. */
 int netlink_gateway(struct netlink *n, sa_family_t family, unsigned ifindex, struct ip *ret_gateway);
+/* Returns the index of the interface of the default route, or 0 if there is none. */
+unsigned netlink_default_interface(struct netlink *n, sa_family_t family);
 /* Lists up to `max` neighbors that the kernel knows on the interface, the recently reachable ones first.
  * Returns their number. */
 size_t netlink_neighbours(struct netlink *n, sa_family_t family, unsigned ifindex, struct ip *ret_list,

@@ -3,6 +3,7 @@
 
 #include "takeover/netlink.h"
 
+#include <errno.h>
 #include <linux/fib_rules.h>
 #include <linux/rtnetlink.h>
 
@@ -54,12 +55,36 @@ static int change_route(struct netlink *n, const struct netlink_route *r, uint16
 
 int netlink_route_add(struct netlink *n, const struct netlink_route *r)
 {
-        return change_route(n, r, RTM_NEWROUTE, NLM_F_CREATE);
+        /* An IPv6 route to its own source address outlives that address, but loses the source. Only replacing
+         * the route restores the source. */
+        bool replace = r->source.family == AF_INET6 && r->way.bits == 128 && ip_equal(&r->way.to, &r->source);
+
+        return change_route(n, r, RTM_NEWROUTE, NLM_F_CREATE | (replace ? NLM_F_REPLACE : 0));
 }
 
 int netlink_route_remove(struct netlink *n, const struct netlink_route *r)
 {
         return change_route(n, r, RTM_DELROUTE, 0);
+}
+
+int netlink_route_flush(struct netlink *n, const struct ip *ip)
+{
+        int error;
+
+        do {
+                char buffer[NETLINK_REQUEST_SIZE];
+                struct nlmsghdr *request = netlink_begin(n, buffer, RTM_DELROUTE, NLM_F_ACK);
+                struct rtmsg *head = mnl_nlmsg_put_extra_header(request, sizeof(*head));
+
+                head->rtm_family = (uint8_t)ip->family;
+                head->rtm_dst_len = (uint8_t)(8 * ip_size(ip));
+                head->rtm_table = RT_TABLE_MAIN;
+                head->rtm_protocol = PROTOCOL_HAVEN;
+                head->rtm_scope = RT_SCOPE_NOWHERE; /* Matches any scope. */
+                put_ip(request, RTA_DST, ip);
+                error = netlink_run(n, request, NULL, NULL);
+        } while (error == 0);
+        return error == -ESRCH ? 0 : error;
 }
 
 static int change_rule(struct netlink *n, const struct ip *ip, uint32_t table, uint16_t type, uint16_t flags)

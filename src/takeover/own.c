@@ -71,8 +71,13 @@ bool own_brings_route(const struct address *a)
 {
         size_t count;
 
+        /* The node's own traffic must keep using the parent of a macvlan. Link-local routes are per
+         * interface. */
+        if (a->vmac.wanted && !ip_is_link_local(&a->ip) && own_covers(a))
+                return true;
         if (a->ip.family == AF_INET6)
-                return interfaces_shares_network(&a->takeover->interfaces, a->ifindex, &a->ip, a->prefix);
+                return interfaces_shares_network(&a->takeover->interfaces, address_home(a), &a->ip,
+                                                 a->prefix);
         const struct local_address *own = own_addresses(a->takeover, &count);
         for (size_t i = 0; i < count; i++)
                 if (own[i].prefix < a->prefix && is_beside(a, &own[i]))

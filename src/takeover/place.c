@@ -11,13 +11,46 @@
 #include <string.h>
 #include <unistd.h>
 
-static const struct link *choose(const struct address *a)
+/* haven receives no notifications of routes, because a router can have a million of them. An address that
+ * waits for a default route therefore polls. */
+#define ROUTE_POLL    span_s(1)
+#define ROUTE_MAX_AGE span_ms(100)
+
+/* Returns true if the address is placed on the interface of the default route while no interface is in its
+ * network. That applies only to a single host address, as providers assign them. An address with a subnet
+ * must wait for that subnet, whose interface might merely be late or have lost its own address. */
+static bool follows_default_route(const struct address *a)
+{
+        return !a->wanted_device[0] && !a->had_subnet && a->prefix == 8 * ip_size(&a->ip);
+}
+
+static unsigned default_interface(struct takeover *t, sa_family_t family)
+{
+        struct default_route *d = &t->default_route[family == AF_INET6];
+        instant now = instant_now();
+
+        if (instant_reached(now, d->until))
+                *d = (struct default_route){.ifindex = netlink_default_interface(&t->requests, family),
+                                            .until = instant_add(now, ROUTE_MAX_AGE)};
+        return d->ifindex;
+}
+
+static const struct link *choose(struct address *a)
 {
         const struct interfaces *all = &a->takeover->interfaces;
 
         if (a->wanted_device[0])
                 return interfaces_by_name(all, a->wanted_device);
-        return interfaces_covering(all, &a->ip, takeover_floats, a->takeover);
+        const struct link *link = interfaces_covering(all, &a->ip, takeover_floats, a->takeover);
+        a->had_subnet |= link != NULL;
+        if (!follows_default_route(a))
+                return link;
+        /* The default route disappears while its interface is down. Keep the interface in that case. */
+        unsigned ifindex = default_interface(a->takeover, a->ip.family);
+        link = interfaces_by_index(all, ifindex ? ifindex : a->ifindex);
+        if (!link)
+                address_due(a, DUE_SYNC, instant_add(instant_now(), ROUTE_POLL));
+        return link;
 }
 
 /* Enables promote_secondaries on the interface, and returns true if it is in effect. Without it, Linux
@@ -62,10 +95,14 @@ static bool promotes(struct takeover *t, const struct link *link)
 
 static void leave(struct address *a)
 {
+        unsigned ifindex = a->ifindex;
+
+        vmac_leave(a);
         wire_free(a->wire);
         a->wire = NULL;
         a->ifindex = 0;
         a->device[0] = '\0';
+        gate_review(a->takeover, ifindex);
 }
 
 static void note_link(struct address *a, const struct link *link)
@@ -75,7 +112,7 @@ static void note_link(struct address *a, const struct link *link)
         text_copy(a->device, sizeof(a->device), link->name);
         a->mac = link->mac;
         if (a->wire && moved)
-                wire_set_own_mac(a->wire, link->mac);
+                wire_set_own_mac(a->vmac.selected ? a->vmac.other_wire : a->wire, link->mac);
         if (moved && address_is_held(a))
                 address_announce(a); /* The neighbors have cached the old MAC address. */
 }
@@ -87,7 +124,7 @@ static void enter(struct address *a, const struct link *link)
 
         if (a->ip.family == AF_INET)
                 a->promotes = promotes(a->takeover, link);
-        if (link->speaks_arp)
+        if (link->speaks_arp && !a->without_arp)
                 r = wire_new(a->takeover->loop, a->takeover->sender, &a->takeover->ears, &place, &a->ip,
                              address_on_heard, a, &a->wire);
         if (r < 0) {
@@ -99,6 +136,7 @@ static void enter(struct address *a, const struct link *link)
                 return;
         }
         a->ifindex = link->index;
+        gate_review(a->takeover, a->ifindex);
         note_link(a, link);
 }
 
@@ -114,7 +152,10 @@ static void set_carrier(struct address *a, const struct link *link)
                          a->wanted_device);
         else
                 snprintf(a->carrier_text, sizeof(a->carrier_text),
-                         "waiting for an interface in the subnet of %s/%u", ip_format(&a->ip, ip), a->prefix);
+                         "waiting for an interface in the subnet of %s/%u%s", ip_format(&a->ip, ip),
+                         a->prefix, follows_default_route(a) ? ", or for a default route" : "");
+        if (carrier && vmac_fault(a, a->carrier_text))
+                carrier = false;
         if (carrier == a->carrier)
                 return;
         a->carrier = carrier;
@@ -149,6 +190,7 @@ static void settle(struct address *a)
         } else {
                 note_link(a, link);
         }
+        vmac_enter(a);
         if (!a->ifindex)
                 link = NULL;
         if (!link)
@@ -190,15 +232,17 @@ void address_sync(struct address *a)
                 settle(a);
                 return;
         }
-        if (!link) {
+        if (!link || (address_is_held(a) && !interfaces_by_index(all, address_home(a)))) {
                 vanished(a);
                 return;
         }
         note_link(a, link);
+        if (!address_is_held(a))
+                vmac_enter(a);
         set_carrier(a, link);
         if (a->freed || !address_is_held(a))
                 return;
-        if (interfaces_has(all, a->ifindex, &a->ip))
+        if (interfaces_has(all, address_home(a), &a->ip))
                 own_first(a);
         else if (takeover_rests(a->takeover))
                 address_due(a, DUE_SYNC, instant_now());

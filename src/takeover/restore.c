@@ -101,6 +101,6 @@ void restore_removed(struct address *a)
 void restore_due(struct address *a, instant now)
 {
         if (address_is_held(a) && !lease_over(a, now) &&
-            !interfaces_has(&a->takeover->interfaces, a->ifindex, &a->ip))
+            !interfaces_has(&a->takeover->interfaces, address_home(a), &a->ip))
                 put_back(a, now);
 }

@@ -15,7 +15,8 @@ static struct netlink_route netlink_form(const struct address *a, size_t i, uint
 {
         return (struct netlink_route){.way = a->route[i],
                                       .source = a->ip,
-                                      .ifindex = a->ifindex,
+                                      .ifindex =
+                                              a->vmac.wanted && !own_covers(a) ? address_home(a) : a->ifindex,
                                       .table = a->table,
                                       .valid_s = valid_s};
 }

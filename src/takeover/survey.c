@@ -253,9 +253,16 @@ void address_on_cut_off(struct address *a, address_cut_off_fn *on_cut_off)
 
 void address_findings(const struct address *a, struct address_findings *ret_findings)
 {
+        const struct link *link = interfaces_by_index(&a->takeover->interfaces, a->ifindex);
         char ip[IP_TEXT], neighbor[IP_TEXT];
 
         ret_findings->conflict[0] = ret_findings->unverified[0] = ret_findings->off_subnet[0] = '\0';
+        ret_findings->unannounced[0] = '\0';
+        if (link && link->infiniband)
+                text_format(
+                        ret_findings->unannounced, SURVEY_TEXT,
+                        "%s is an InfiniBand interface, on which haven cannot announce virtual IPs; after a failover, clients keep sending to the previous node until their neighbor caches expire",
+                        a->device);
         if (!a->wire || !a->carrier)
                 return;
         conflict_describe(a, ret_findings->conflict);

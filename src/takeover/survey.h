@@ -57,6 +57,7 @@ struct address_findings {
         /* The address is outside all subnets of its interface, and has neither a default route of its own nor
          * a `verify` host to confirm that it is reachable. */
         char off_subnet[SURVEY_TEXT];
+        char unannounced[SURVEY_TEXT]; /* The interface has neighbors, but haven cannot send to them. */
 };
 
 /* Called from the loop when the node has become cut off from the address's clients, or reaches them again. */

@@ -33,6 +33,8 @@ static int put_in_kernel(struct address *a, instant now)
         if (r == 0)
                 r = takeover_gate_guard(t, &a->ip, a->prefix, true);
         if (r == 0)
+                r = vmac_permit(a);
+        if (r == 0)
                 r = lease_write(a, now);
         if (r < 0)
                 address_leave_gate(a);
@@ -61,6 +63,19 @@ void take_now(struct address *a, instant now)
                           "groups (lease)");
                 return;
         }
+        if (gate_is_pending(a->takeover, a->ifindex)) {
+                take_wait(
+                        a, now,
+                        "not assigned: waiting until the packet filter for virtual IPs is attached to the interface");
+                return;
+        }
+        if (a->vmac.wanted && !vmac_is_ready(a)) {
+                /* The interface normally comes up within milliseconds, so do not repeat a successful
+                 * probe. */
+                a->take_asks &= !a->carrier;
+                take_wait(a, now, "not assigned: waiting for the interface of the virtual MAC address");
+                return;
+        }
         int r = put_in_kernel(a, now);
         if (r == -ENODEV) {
                 take_wait(a, now, "not assigned: the interface no longer exists");
@@ -75,6 +90,7 @@ void take_now(struct address *a, instant now)
         }
         a->taking = a->told = a->foreign = false;
         a->removals = 0;
+        vmac_select_wire(a, true);
         address_set_state(a, ADDRESS_HELD, "assigned to %s, not yet verified", a->device);
         announce_begin(a, now, false);
         address_emit(a, ADDRESS_EV_TAKEN, "was added to %s", a->device);
@@ -117,6 +133,8 @@ void address_take(struct address *a, bool probe, instant lease_end)
         a->lapsed = false;
         a->taking = true;
         a->take_asks = (probe || a->foreign) && !a->skip_probe;
+        if (a->vmac.wanted) /* Bring the interface up during the probe. */
+                vmac_keep(a->takeover);
         take_go_on(a);
 }
 
@@ -159,7 +177,7 @@ void address_adopt(struct address *a, instant lease_end)
         instant now = instant_now();
 
         /* If the address was removed after the last haven-core exited, add it as usual. */
-        if (!a->ifindex || !interfaces_has(&a->takeover->interfaces, a->ifindex, &a->ip)) {
+        if (!a->ifindex || !interfaces_has(&a->takeover->interfaces, address_home(a), &a->ip)) {
                 address_take(a, false, lease_end);
                 return;
         }
@@ -178,6 +196,7 @@ void address_adopt(struct address *a, instant lease_end)
                 return;
         }
         a->told = false;
+        vmac_select_wire(a, true);
         address_set_state(a, ADDRESS_HELD, "assigned to %s, kept across a restart of haven, not yet verified",
                           a->device);
         announce_begin(a, now, true);

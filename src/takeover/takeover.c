@@ -6,7 +6,7 @@
 #include "base/privilege.h"
 #include "base/text.h"
 #include "takeover/connections.h"
-#include "takeover/gate_ahead.h"
+#include "takeover/unresolved.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -32,6 +32,8 @@ static void on_change(void *user)
         for (struct address *a = t->first; a; a = a->next)
                 if (!a->freed)
                         address_sync(a);
+        unresolved_retry(&t->requests, &t->interfaces);
+        vmac_keep(t);
 }
 
 int takeover_new(uv_loop_t *loop, struct takeover **ret_takeover)
@@ -73,6 +75,7 @@ void takeover_free(struct takeover *t)
         if (!t)
                 return;
         assert(!t->first);
+        vmac_keeper_free(t->vmac_keeper);
         survey_free(&t->survey);
         share_free(t->share);
         watch_free(t->watch);
@@ -83,6 +86,7 @@ void takeover_free(struct takeover *t)
                 close(t->sender);
         interfaces_free(&t->interfaces);
         locals_free(&t->floating);
+        free(t->gate_exclude);
         free(t->own);
         free(t);
 }

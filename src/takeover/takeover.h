@@ -13,6 +13,7 @@
 #include "base/instant.h"
 #include "base/ip.h"
 #include "base/route.h"
+#include "takeover/mac.h"
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -72,15 +73,20 @@ struct address_options {
         struct ip broadcast;    /* IPv4 only; derived from the prefix if the family is 0. */
         span announce_interval; /* 0 for no periodic announcements. */
         int announce_repeat;    /* The copies of each periodic announcement; 0 counts as 1. */
+        uint32_t metric;        /* The metric of the route to the address's network; 0 for the default. */
 };
 
 struct address_want {
         struct ip ip;
         uint8_t prefix;
-        const char *device; /* "" or NULL selects the interface whose network covers the address. */
+        /* "" or NULL selects the interface whose network covers the address. For a /32 or /128 address
+         * outside all networks, it selects the interface of the default route. */
+        const char *device;
         /* Neighbors to ask in addition to the gateway and the kernel's neighbor table. */
         const struct ip *verify;
         size_t verify_count;
+        struct mac mac;   /* The virtual MAC address; all zeros for none. It requires the lease filter. */
+        bool without_arp; /* Do not probe, announce or verify the address with ARP or neighbor discovery. */
         struct address_options options;
         struct address_routes routes;
 };
@@ -183,8 +189,14 @@ void takeover_gate_clear_left(struct takeover *t, uint32_t instance);
 int takeover_gate_open(struct takeover *t, uint32_t instance, char reason[static TAKEOVER_REASON]);
 int takeover_gate_guard(struct takeover *t, const struct ip *ip, uint8_t prefix, bool leased);
 void takeover_gate_hang(struct takeover *t);
-/* Detaches the filter from every interface, including the filter of an earlier run. */
+/* Detaches the filter from every interface, including the filter of an earlier run. This is slow. */
 void takeover_gate_close(struct takeover *t, uint32_t instance);
+/* Like takeover_gate_close(), but does not wait. The filter stops dropping packets at once, and a thread
+ * detaches it. */
+void takeover_gate_turn_off(struct takeover *t, uint32_t instance);
+/* Sets the fnmatch(3) patterns of the interfaces that do not get the filter. `patterns` is NULL-terminated or
+ * NULL, and is copied. Returns 0 or -ENOMEM. */
+int takeover_gate_exclude(struct takeover *t, char *const *patterns);
 /* With `required`, no address is added unless the filter is attached to every interface. */
 void takeover_gate_require(struct takeover *t, bool required);
 /* Sets the expiry of the node's lease, for the filter and for addresses that are waiting to be added. This
@@ -192,4 +204,4 @@ void takeover_gate_require(struct takeover *t, bool required);
 void takeover_lease(struct takeover *t, instant end);
 /* Returns true if the filter is fully in effect, and writes the number of interfaces to `text`. Otherwise
  * `text` names an interface that is not protected, or is left unchanged if no filter is loaded. */
-bool takeover_gate_text(const struct takeover *t, char text[static TAKEOVER_REASON]);
+bool takeover_gate_text(struct takeover *t, char text[static TAKEOVER_REASON]);

@@ -30,6 +30,12 @@ struct query {
         uint64_t id_flags, links, link_flags, revision;
 };
 
+/* The attributes of BPF_MAP_GET_NEXT_KEY and BPF_MAP_DELETE_ELEM. */
+struct element {
+        uint32_t map, unused;
+        uint64_t key, next_key;
+};
+
 static int call(int command, void *attributes, size_t size)
 {
         long r = syscall(SYS_bpf, command, attributes, size);
@@ -139,6 +145,51 @@ int tcx_find_gate(const struct tcx_list *list, uint32_t instance)
                         close(program);
         }
         return -ENOENT;
+}
+
+bool tcx_is_usable(int program)
+{
+        struct tcx_list list;
+        int again = tcx_list(LOOPBACK_IFINDEX, GATE_IN, &list) < 0
+                            ? -1
+                            : open_id(BPF_PROG_GET_FD_BY_ID, tcx_program_id(program));
+
+        if (again >= 0)
+                close(again);
+        return again >= 0;
+}
+
+static int empty_map(uint32_t id)
+{
+        struct bpf_map_info info = {0};
+        struct gate_key key;
+        int map = open_id(BPF_MAP_GET_FD_BY_ID, id);
+
+        if (map < 0)
+                return map;
+        struct element first = {.map = (uint32_t)map, .next_key = (uintptr_t)&key};
+        struct element entry = {.map = (uint32_t)map, .key = (uintptr_t)&key};
+        int r = get_info(map, &info, sizeof(info));
+        while (r == 0 && info.type == BPF_MAP_TYPE_HASH && info.key_size <= sizeof(key) &&
+               (r = call(BPF_MAP_GET_NEXT_KEY, &first, sizeof(first))) == 0)
+                r = call(BPF_MAP_DELETE_ELEM, &entry, sizeof(entry));
+        close(map);
+        return r == -ENOENT ? 0 : r;
+}
+
+int tcx_disarm(uint32_t program_id)
+{
+        uint32_t maps[MAPS_MAX] = {0};
+        struct bpf_prog_info info = {.nr_map_ids = MAPS_MAX, .map_ids = (uintptr_t)maps};
+        int program = open_id(BPF_PROG_GET_FD_BY_ID, program_id);
+
+        if (program < 0)
+                return program;
+        int r = get_info(program, &info, sizeof(info));
+        for (uint32_t i = 0; r == 0 && i < info.nr_map_ids && i < MAPS_MAX; i++)
+                r = empty_map(maps[i]);
+        close(program);
+        return r;
 }
 
 uint32_t tcx_program_id(int program)

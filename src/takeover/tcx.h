@@ -9,6 +9,7 @@
 
 #include "takeover/gate_hook.h"
 
+#define LOOPBACK_IFINDEX 1  /* The index of lo in every network namespace. */
 #define TCX_PROGRAMS_MAX 64 /* The kernel's limit for each direction. */
 
 struct tcx_list {
@@ -22,6 +23,13 @@ int tcx_list(unsigned ifindex, enum gate_way way, struct tcx_list *ret_list);
 int tcx_add_first(unsigned ifindex, enum gate_way way, int program);
 int tcx_take_off(unsigned ifindex, enum gate_way way, int program);
 int tcx_replace(unsigned ifindex, enum gate_way way, int old, int program);
+
+/* Returns true if the kernel has TCX, and a later process with these privileges could replace or detach the
+ * program. Opening an attached program requires CAP_SYS_ADMIN. */
+bool tcx_is_usable(int program);
+/* Removes all entries from the maps of a lease filter, so that the filter passes every packet, wherever it is
+ * still attached. Returns 0 or a negative errno. */
+int tcx_disarm(uint32_t program_id);
 
 /* Returns a descriptor of the program in `list` that is this instance's lease filter, or -ENOENT. The caller
  * closes the descriptor. */

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/privilege.h"
 #include "base/text.h"
+#include "base/vrf.h"
 #include "web/lifecycle.h"
 #include "web/people.h"
 #include "web/secrets.h"
@@ -97,7 +98,8 @@ static int listen_at(const struct ip *ip, uint16_t port)
         setsockopt(fd, IPPROTO_IP, IP_FREEBIND, &on, sizeof(on));
         if (ip->family == AF_INET6)
                 setsockopt(fd, IPPROTO_IPV6, IPV6_V6ONLY, &on, sizeof(on));
-        if (bind(fd, (struct sockaddr *)&address, size) == -1 || listen(fd, 128) == -1) {
+        if (vrf_bind(fd, vrf_of(ip)) == -1 || bind(fd, (struct sockaddr *)&address, size) == -1 ||
+            listen(fd, 128) == -1) {
                 int error = -errno;
                 close(fd);
                 return error;

@@ -28,11 +28,12 @@ lab_files = ['services', 'ready_fencing', 'copies', 'gluster', 'gluster_options'
              'mariadb_sessions', 'postgresql_probe', 'mariadb_page', 'database_roles', 'database_retries', 'mariadb_storm', 'ocf', 'orders',
              'kinds', 'promotable', 'witness', 'watch', 'storm', 'changeover', 'agents_examples', 'rotate', 'alerts', 'ready_monitoring', 'deaths', 'disk',
              'import', 'quickstart', 'full_disk', 'balance', 'databases_page', 'life', 'checks', 'web', 'farm', 'gate', 'links', 'messages', 'addresses',
-             'apply', 'lab_itself', 'address_link', 'director', 'director_hooks', 'keys', 'members', 'upgrade', 'filesystem', 'shared_forms', 'fence', 'fence_plugins', 'unfence', 'locks', 'lock_cgroups', 'forms', 'groups', 'group_policies', 'migration', 'libvirt', 'maintenance', 'many', 'applications',
+             'apply', 'lab_itself', 'networks', 'virtual_mac', 'address_link', 'director', 'director_hooks', 'keys', 'members', 'upgrade', 'filesystem', 'shared_forms', 'fence', 'fence_plugins', 'unfence', 'locks', 'lock_cgroups', 'forms', 'groups', 'group_policies', 'migration', 'libvirt', 'maintenance', 'many', 'applications',
              'database_operations', 'database_guides', 'database_frozen', 'postgresql_history',
-             'serial', 'udp_kinds', 'pace', 'reload', 'resource_safety', 'shutdown', 'detach', 'freeze', 'nfsv3', 'not_yet', 'realserver', 'ready_directors', 'ready_addresses', 'ready_programs', 'check_users', 'vanished', 'journal', 'problems', 'containers', 'crashes',
+             'bgp',
+             'serial', 'udp_kinds', 'pace', 'reload', 'resource_safety', 'shutdown', 'detach', 'freeze', 'restart_cost', 'nfsv3', 'not_yet', 'realserver', 'ready_directors', 'ready_addresses', 'ready_programs', 'check_users', 'vanished', 'journal', 'problems', 'containers', 'crashes',
              'jobs', 'secrets', 'waiting', 'apply_outcomes', 'web_access', 'web_operations',
-             'ready_arbiter', 'ready_storage', 'ready_links', 'ready_cluster', 'ready_verified', 'data_copy', 'postgresql_layout', 'slow_disks', 'replica_classes']
+             'ready_arbiter', 'ready_storage', 'ready_links', 'ready_cluster', 'ready_verified', 'data_copy', 'postgresql_layout', 'slow_disks', 'replica_classes', 'cloud', 'cloud_clients', 'cloud_guides', 'cloud_storm']
 lab_first = 100
 foreach name : lab_files
   test('lab-' + name, find_program('run'), args: meson.current_source_dir() / 'test_' + name + '.py', suite: 'lab',

@@ -266,6 +266,11 @@ def test_nftables_spreads_connections_over_who_works(farm):
     alpha.run("nft", "add table inet other; flush map inet haven.lb.front services4")
     wait_for(lambda: "was modified outside haven" in c["alpha"].log(), 60, "it is noticed")
     f.wait_share({"one": 6, "two": 2})
+    # a reload of the firewall deletes the table; each time, haven restores it
+    for _ in range(3):
+        alpha.run("nft", "flush ruleset; add table inet other")
+        wait_for(lambda: "haven.lb.front" in alpha.run("nft", "list", "tables").stdout, 60, "the table is restored")
+    f.wait_share({"one": 6, "two": 2})
     # the next core goes on with what is there
     before = f.server("two")["traffic"]["connections"]
     c["alpha"].kill("core")

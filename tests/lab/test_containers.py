@@ -1,6 +1,7 @@
 """havend under the restrictions of containers: a finite RLIMIT_MEMLOCK, few capabilities, read-only cgroups and /proc/sys, and user
 namespaces. See "Running in a container" in havend(8)."""
 import os
+import re
 import signal
 import subprocess
 
@@ -9,7 +10,7 @@ import pytest
 from lab.clock import wait_for
 from lab.haven import group_text, haven_program, havend_program, process_text
 from lab.machine import is_gone
-from lab.tools import run
+from lab.tools import ROOT, run
 from lab.witness import Witness
 
 KIB, MIB = 1024, 1024 * 1024
@@ -150,6 +151,24 @@ def test_a_pair_fails_over_under_the_restrictions_of_docker(lab, cluster, prober
     assert beta.log().count("--cap-add BPF") == 1 and beta.status()["gate"]["state"] == "impossible"
     assert "memory-lock, realtime-priority, oom-protection, cgroup, pid-namespace" in beta.haven("status").stdout
     assert_only_code_is_locked(beta)
+
+
+def test_the_documented_minimum_of_capabilities_is_enough_for_a_failover(lab, cluster, prober):
+    with open(os.path.join(ROOT, "docs", "packages.md"), encoding="utf-8") as f:
+        minimum = {name.lower() for name in re.findall(r"--cap-add (\w+)", f.read())}
+    checks = 'check tcp { address = 127.0.0.1  port = 7777 }\ncheck command { command = "/bin/true" }'
+    c = cluster(service=None, timing={"dead": "1s"},
+                groups=[group_text("web", ["alpha", "beta"], lab.floating(), checks, first=process_text())])
+    for node in c.nodes.values():
+        node.wrap = container(minimum)
+    c.start()
+    c.wait_group("web", "alpha")
+    client = prober(c.address)
+    c.power_cut("alpha")
+    client.wait_answer("beta")
+    c.wait_status(lambda s: [k["state"] for k in s["groups"][0]["checks"]] == ["up", "up"], "the health checks pass on beta")
+    assert set(unavailable(c["beta"])) == {"memory-lock", "realtime-priority", "oom-protection", "pid-namespace", "cgroup"}
+    assert c["beta"].stop() == 0
 
 
 @pytest.mark.parametrize("memlock", [0, 64 * KIB, 3 * MIB, 8 * MIB, 64 * MIB])

@@ -49,15 +49,16 @@ def is_frozen(machine, pid):
 class Site:
     """A server that starts slowly, and a client that fails if its one TCP connection breaks."""
 
-    def __init__(self, lab, make, nodes=2, settings="", failback="auto", unit=False, first="", startup=STARTUP, **more):
+    def __init__(self, lab, make, nodes=2, settings="", failback="auto", unit=False, first="", startup=STARTUP, process="",
+                 others=(), **more):
         command = "/usr/bin/python3 " + program(lab, "server.py", SERVER)
         if unit:
             more["units"] = {"app": "[Service]\nExecStartPre=/usr/bin/sleep %d\nExecStart=%s\n" % (startup, command)}
-        first += "\nservice app { }" if unit else '\nprocess app { command = "%s"  ready-after = %ds }' % (command, startup)
+        first += "\nservice app { }" if unit else '\nprocess app { command = "%s"  ready-after = %ds  %s }' % (command, startup, process)
         names = ["alpha", "beta", "gamma"][:nodes]
         self.lab = lab
         self.c = make(nodes=nodes, service=None, arbiter="ping" if nodes == 2 else "none", **{"timing": CALM, **more},
-                      groups=[group_text("web", names, lab.floating(), settings, failback, first)])
+                      groups=[group_text("web", names, lab.floating(), settings, failback, first), *others])
         self.alpha, self.machine = self.c["alpha"], self.c.machine("alpha")
         if not self.machine.cgroup:
             pytest.skip("freezing requires cgroup version 2")
@@ -94,7 +95,8 @@ class Site:
     def expect_resumed(self):
         wait_code(self.alpha, "group-resumed")
         self.c.wait_group("web", "alpha")
-        assert server_pids(self.machine) == [self.pid] and not server_pids(self.c.machine("beta"))
+        assert server_pids(self.machine) == [self.pid]
+        wait_for(lambda: not server_pids(self.c.machine("beta")), 30, "the server is stopped on beta")
         self.expect_connected()
 
 
@@ -124,6 +126,20 @@ def test_a_lost_carrier_restarts_nothing(lab, cluster):
     s.wait_successor()
     lab.heal()
     s.expect_resumed()
+
+
+def test_neighbors_are_resolved_when_the_carrier_returns(lab, cluster):
+    s = Site(lab, cluster, startup=0, settings="freeze-timeout = 1h").start()
+    for net in lab.networks:  # The kernel alone would now need an hour to repeat a lost ARP request.
+        s.machine.run("sysctl", "-qw", "net.ipv4.neigh.%s.retrans_time_ms=3600000" % net)
+        s.c.machine("beta").run("ip", "neigh", "replace", s.machine.address[net], "dev", net, "nud", "permanent", "lladdr",
+                                s.machine.run("ip", "-br", "link", "show", net).stdout.split()[2])
+    lab.cut(s.machine)
+    wait_for(lambda: s.c.machine("beta").address["back"] in s.machine.run("ip", "neigh", "show", "nud", "incomplete").stdout, 30,
+             "a heartbeat has caused an ARP request")
+    s.c.wait_node("alpha", "offline", names=["beta"])
+    lab.heal()
+    s.c.wait_node("alpha", "online", names=["beta"])
 
 
 @pytest.mark.parametrize("nodes, failback", [(2, "auto"), (3, "manual")])
@@ -158,6 +174,83 @@ def test_a_unit_is_resumed_or_stopped(lab, servers):
     s.c.wait_group("web", "beta")
     s.wait_stopped()
     assert s.alpha.sh("systemctl show -P Result -P FreezerState app").stdout.split() == ["success", "running"]
+
+
+def fail_over_completely(lab, s):
+    lab.cut(s.machine, "front")
+    wait_code(s.alpha, "group-frozen")
+    s.c.wait_group("web", "beta")
+
+
+def environment(pid):
+    return Path("/proc/%d/environ" % pid).read_bytes().decode()
+
+
+@pytest.mark.parametrize("unit", [False, True], ids=["process", "unit"])
+def test_a_failback_resumes_the_frozen_group(lab, request, unit):
+    s = Site(lab, request.getfixturevalue("servers" if unit else "cluster"), unit=unit, startup=1, process="resumable = yes").start()
+    assert "HAVEN_EPOCH" not in environment(s.pid)
+    fail_over_completely(lab, s)
+    lab.heal()
+    wait_code(s.alpha, "group-resumed")
+    s.connect().expect_resumed()
+
+
+def test_a_failback_restarts_a_process_that_has_a_fencing_token(lab, cluster):
+    s = Site(lab, cluster, startup=0, settings="freeze-timeout = 1h").start()
+    before = environment(s.pid)
+    fail_over_completely(lab, s)
+    s.wait_stopped()
+    lab.heal()
+    s.c.wait_group("web", "alpha")
+    wait_for(lambda: server_pids(s.machine), 30, "a new server runs")
+    assert "HAVEN_EPOCH" in before and environment(*server_pids(s.machine)) != before
+
+
+@pytest.mark.parametrize("event", ["standby", "core killed", "server killed"])
+def test_a_group_that_is_kept_for_the_failback_is_stopped(lab, cluster, event):
+    s = Site(lab, cluster, startup=0, process="resumable = yes", settings="freeze-timeout = 1h").start()
+    fail_over_completely(lab, s)
+    wait_code(s.alpha, "group-frozen", 2)
+    s.wait_frozen()
+    if event == "standby":
+        s.c.haven("standby", "alpha")
+    elif event == "core killed":
+        s.alpha.kill("core")
+    else:
+        os.kill(s.pid, 9)
+    s.wait_stopped()
+    lab.heal()
+    s.c.haven("online", "alpha")
+    s.c.wait_group("web", "alpha")
+    wait_for(lambda: server_pids(s.machine), 30, "a new server runs")
+
+
+def test_a_frozen_group_does_not_wait_for_a_slow_stop(lab, cluster):
+    go = os.path.join(lab.directory, "go")
+    slow = program(lab, "slow", "#!/bin/sh\ntrap '' TERM\nuntil [ -e %s ]; do sleep 0.1; done\n" % go)
+    s = Site(lab, cluster, first="process slow { command = %s  ready-after = 1s  stop-timeout = 1h }" % slow).start().connect()
+    lab.cut(s.machine, "front")
+    s.wait_frozen()
+    wait_for(lambda: server_pids(s.c.machine("beta")), 30, "beta is starting the server")
+    lab.heal()
+    s.expect_resumed()
+    assert "stopped on beta: the group is moving" not in s.c["beta"].log()
+    program(lab, "go", "")
+    wait_for(lambda: "stopped on beta: the group is moving" in s.c["beta"].log(), 30, s.c["beta"].log)
+
+
+def test_groups_that_run_together_resume_together(lab, cluster):
+    second = 'process idle { command = "/bin/sleep 1000"  resumable = yes }'
+    s = Site(lab, cluster, failback="manual", process="resumable = yes",
+             others=[group_text("extra", ["alpha", "beta"], lab.floating(112), "with = web", "manual", second)]).start().connect()
+    idle = s.machine.pids("sleep")
+    lab.silence(s.machine)
+    s.c.wait_group("extra", "beta", names=["beta"])
+    lab.heal()
+    wait_code(s.alpha, "group-resumed", 2)
+    s.expect_resumed()
+    assert idle and s.machine.pids("sleep") == idle
 
 
 def test_a_mirror_replicates_after_its_group_has_resumed(lab, servers):

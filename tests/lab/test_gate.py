@@ -9,8 +9,11 @@ import signal
 import pytest
 
 from lab import Asker, Prober, now, wait_for
-from lab.haven import NO_DEATH, group_text
+from lab.gate import CLSACT_ONLY, HAS_TCX, in_clsact, in_tcx
+from lab.haven import NO_DEATH, group_text, havend_program
 from lab.probe import LATE
+from lab.tools import run
+from test_upgrade import install, programs, release
 
 pytestmark = pytest.mark.memory
 DEAD = {"dead": "2s"}  # from here on another node may take over
@@ -29,9 +32,7 @@ def both_families(nodes=("alpha", "beta")):
 
 def pieces(machine):
     """What of a gate is on the machine: its filters, and interfaces with a clsact."""
-    filters = [line for way in ("ingress", "egress") for device in ("lo", *machine.address)
-               for line in machine.run("tc", "filter", "show", "dev", device, way).stdout.splitlines()
-               if "haven_gate" in line]
+    filters = in_tcx(machine, "lo", *machine.address) + in_clsact(machine, "lo", *machine.address)
     clsact = [line for line in machine.run("tc", "qdisc", "show").stdout.splitlines() if "clsact" in line]
     return filters, clsact
 
@@ -45,6 +46,25 @@ def needs_gate(c):
     if gate["state"] == "impossible":
         pytest.skip("no lease gate on this machine: " + gate["text"])
     assert gate["state"] == "in-force", gate
+    for node in c.nodes.values():
+        wait_settled(node)
+
+
+def wait_settled(node):
+    """Until the filter has left clsact, which it uses at startup, if it can use TCX."""
+    devices = ("lo", *node.machine.address)
+    if HAS_TCX and node.wrap != CLSACT_ONLY:
+        wait_for(lambda: len(in_tcx(node.machine, *devices)) == 6 and not in_clsact(node.machine, *devices), 10, "the filter is in TCX only")
+
+
+def with_clsact(cluster, **named):
+    """A started pair that attaches the filter as on a kernel without TCX."""
+    c = cluster(arbiter="none", **named)
+    for node in c.nodes.values():
+        node.wrap = CLSACT_ONLY
+    c.start()
+    needs_gate(c)
+    return c
 
 
 def stop_still(node, how):
@@ -230,7 +250,7 @@ def test_of_a_node_killed_whole_the_gate_stays_shut_until_havend_is_back(pair, l
     crowd.front.wait_answer("beta", after=dead)
     assert crowd.last_of_alpha() < crowd.front.first("beta", after=dead)
     filters, clsact = pieces(alpha.machine)
-    assert len(filters) == 6 and len(clsact) == 3
+    assert len(filters) == 6 and len(clsact) == (0 if HAS_TCX else 3)
     crowd.local.wait_answer("beta")  # the address has left alpha's kernel; the gate does not hinder a client
     assert pieces(alpha.machine)[0], "nobody has taken the gate away"
     alpha.start()
@@ -275,6 +295,7 @@ def test_others_filters_and_their_clsact_stay(pair):
     alpha.machine.run("tc", "filter", "add", "dev", "front", "egress", "prio", "7", "bpf", "bytecode", "1,6 0 0 1,")
     alpha.start()
     c.wait_well()
+    wait_settled(alpha)
     assert len(pieces(alpha.machine)[0]) == 6
     assert alpha.stop() == 0
     filters, clsact = pieces(alpha.machine)
@@ -282,9 +303,8 @@ def test_others_filters_and_their_clsact_stay(pair):
     assert "pref 7 bpf" in alpha.machine.run("tc", "filter", "show", "dev", "front", "egress").stdout
 
 
-def test_a_gate_taken_away_or_an_interface_that_comes_later_is_seen_to(pair):
-    c = pair()
-    needs_gate(c)
+def test_a_gate_taken_away_or_an_interface_that_comes_later_is_seen_to(cluster):
+    c = with_clsact(cluster)
     alpha = c.machine("alpha")
     alpha.run("tc", "qdisc", "del", "dev", "front", "clsact")
     wait_for(lambda: len(pieces(alpha)[0]) == 6, 5, "the gate hangs on front again")
@@ -302,6 +322,128 @@ def test_a_gate_taken_away_or_an_interface_that_comes_later_is_seen_to(pair):
     c.wait_well()
     gate = gate_of(c, "alpha")
     assert gate["state"] == "incomplete" and "late1" in gate["text"] and "ingress" in gate["text"]
+
+
+ADD_TAP = "ip tuntap add tap0 mode tap; ip link set tap0 up"
+SHAPE = "tc qdisc add dev $0 handle ffff: ingress; tc filter add dev $0 parent ffff: prio 1 protocol ip bpf bytecode '1,6 0 0 1,'"
+needs_tcx = pytest.mark.skipif(not HAS_TCX, reason="the kernel has no TCX")
+
+
+@needs_tcx
+def test_other_programs_can_shape_traffic(pair):
+    c = pair(timing=NO_DEATH)
+    needs_gate(c)
+    alpha = c.machine("alpha")
+    alpha.run("sh", "-ec", ADD_TAP + "; " + SHAPE, "tap0")
+    alpha.run("sh", "-ec", SHAPE, "front")
+    for _ in range(2):
+        wait_for(lambda: gate_of(c, "alpha") == {"state": "in-force", "text": "4 interfaces"}, 10, lambda: str(gate_of(c, "alpha")))
+        assert len(in_tcx(alpha, "tap0", "front")) == 4
+        c["alpha"].haven("restart")
+    assert c["alpha"].stop() == 0
+    assert in_tcx(alpha, "lo", "tap0", "front", "back") == []
+    c["alpha"].start()
+    wait_for(lambda: len(in_tcx(alpha, "tap0", "front")) == 4, 10, "the filter is attached beside the ingress qdiscs")
+    assert gate_of(c, "alpha")["state"] == "in-force"
+    for device in ("tap0", "front"):
+        assert "pref 1 bpf" in alpha.run("tc", "filter", "show", "dev", device, "ingress").stdout
+        alpha.run("tc", "qdisc", "del", "dev", device, "ingress")
+
+
+def test_excluded_interfaces_get_no_filter(cluster):
+    c = with_clsact(cluster, timing={**NO_DEATH, "gate-exclude": '{"tap*"}'})
+    alpha = c.machine("alpha")
+
+    def exclude(patterns, state, text):
+        c.reconfigure("".join("    gate-exclude = {%s}\n" % patterns if "gate-exclude" in line else line for line in c.text.splitlines(True)))
+        for node in c.nodes.values():
+            node.haven("reload")
+        wait_for(lambda: gate_of(c, "alpha")["state"] == state and text in gate_of(c, "alpha")["text"], 10, lambda: str(gate_of(c, "alpha")))
+
+    alpha.run("sh", "-ec", ADD_TAP)
+    exclude('"tap*"', "in-force", "3 interfaces, 1 excluded")
+    alpha.run("sh", "-ec", SHAPE, "tap0")
+    exclude('"tap*", back', "in-force", "2 interfaces, 2 excluded")
+    wait_for(lambda: "clsact" not in alpha.run("tc", "qdisc", "show", "dev", "back").stdout, 10, "the filter leaves back")
+    exclude('"tap*", front', "incomplete", "front: the interface has a virtual IP")
+    assert len(in_clsact(alpha, "back")) == 2
+    exclude('"tap*"', "in-force", "3 interfaces, 1 excluded")
+    assert len(pieces(alpha)[0]) == 6
+
+
+@needs_tcx
+@pytest.mark.parametrize("earlier", ["clsact", "release"])
+def test_the_filter_blocks_after_it_has_moved_from_clsact_to_tcx(cluster, lab, earlier):
+    """The earlier havend is killed, and leaves its filter in clsact."""
+    if earlier == "release" and "HAVEN_EARLIER_BUILD" not in os.environ:
+        pytest.skip("HAVEN_EARLIER_BUILD does not name the build of an earlier release")
+    c = cluster(arbiter="none", groups=both_families(), timing=DEAD)
+    alpha = c["alpha"]
+    if earlier == "release":
+        alpha.program = os.path.join(os.environ["HAVEN_EARLIER_BUILD"], "src/main/havend")
+    else:
+        alpha.wrap = CLSACT_ONLY
+    c.start()
+    c.guard.allow(*SHUT)
+    assert len(in_clsact(alpha.machine, "lo", "front", "back")) == 6
+    stop_still(alpha, "stopped")
+    alpha.kill_all()
+    c.wait_group("web", "beta")
+    alpha.program, alpha.wrap = havend_program(), []
+    alpha.start()
+    c.wait_well()
+    needs_gate(c)
+    wait_for(lambda: pieces(alpha.machine)[1] == [], 10, "haven's clsact qdiscs are gone")
+    c.move_when_fit("web", "alpha")
+    crowd = Crowd(c, lab)
+    stop_still(alpha, "stopped")
+    dead = alpha.kill_all()
+    crowd.front.wait_answer("beta", after=dead)
+    assert crowd.last_of_alpha() < crowd.front.first("beta", after=dead)
+
+
+@needs_tcx
+@pytest.mark.skipif("HAVEN_EARLIER_BUILD" not in os.environ, reason="HAVEN_EARLIER_BUILD does not name the build of an earlier release")
+def test_an_upgrade_in_place_loses_no_packet_and_keeps_the_filter(cluster, lab):
+    c = cluster(arbiter="none", groups=both_families(), timing=DEAD)
+    alpha = c["alpha"]
+    alpha.program = os.path.join(alpha.machine.directory, "bin", "havend")
+    os.makedirs(os.path.dirname(alpha.program))
+    earlier = os.path.join(os.environ["HAVEN_EARLIER_BUILD"], "src/main")
+    names = [name for name in programs() if os.path.exists(os.path.join(earlier, name))]
+    for name in names:
+        install(alpha, name, os.path.join(earlier, name))
+    c.start()
+    c.guard.allow(*SHUT)
+    crowd = Crowd(c, lab)
+    assert len(in_clsact(alpha.machine, "lo", "front", "back")) == 6
+    for name in names:
+        install(alpha, name, release(name))
+    before = now()
+    alpha.haven("restart")
+    needs_gate(c)
+    assert crowd.client.noticed(before, c.wait_quiet(crowd.client, 0.3)) == []
+    still, go_on = stop_still(alpha, "stopped")
+    crowd.front.wait_answer("beta", after=still)
+    assert crowd.last_of_alpha() < crowd.front.first("beta", after=still)
+    go_on()
+
+
+@needs_tcx
+def test_an_interface_that_has_moved_to_a_container_is_not_blocked_by_an_old_filter(pair, lab):
+    """The container has the virtual IP, as a real server behind a director does."""
+    c = pair(timing=DEAD)
+    needs_gate(c)
+    alpha, box = c.machine("alpha"), lab.add_client()
+    alpha.run("ip", "link", "add", "host0", "type", "veth", "peer", "name", "box0")
+    wait_for(lambda: len(in_tcx(alpha, "box0")) == 2, 10, "box0 has the filter")
+    lab.batch(alpha.netns, ["link set box0 netns " + box.netns, "link set host0 netns " + lab.room])
+    lab.batch(box.netns, ["link set front down", "addr add %s/32 dev lo" % c.address, "addr add 10.99.0.2/24 dev box0", "link set box0 up"])
+    lab.batch(lab.room, ["addr add 10.99.0.1/24 dev host0", "link set host0 up", "route add %s via 10.99.0.2" % c.address])
+    c["alpha"].haven("restart")
+    expired = now() + 2 * LEASE  # by then, the lease of the old filter has expired
+    wait_for(lambda: now() > expired, 10, "the old lease expires")
+    run("ip", "netns", "exec", lab.room, "ping", "-c", "1", "-w", "10", c.address)
 
 
 # haven without what bpf(2) asks for

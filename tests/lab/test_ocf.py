@@ -241,3 +241,53 @@ def test_check_knows_what_two_of_one_agent_must_not_share(tmp_path):
         path.write_text(start + target % (1, 1, 1, 1) + target % (2, 2, 2, second))
         told_of = "ocf target2: parameter tid has the same value as in ocf target1, but heartbeat:iSCSITarget requires a unique value"
         assert (told_of in run("sh", "-c", "%s check %s 2>&1 || true" % (haven_program(), path))) == said
+
+
+SUBNET = "6f0e6b2c-52f5-4a8f-9c6d-0a1b2c3d4e5f"
+# Stand-ins for the two programs through which the OpenStack agents would reach a network. A node's server and port have
+# the last digits of its address as their ID.
+METADATA_STUB = """#!/bin/sh
+printf '{"uuid": "00000000-0000-0000-0000-%012d", "name": "x"}' $(cat $0.$(hostname))
+"""
+OPENSTACK_STUB = """#!/bin/sh
+for last; do :; done
+case "$*" in
+"server show"*) echo small;;
+"port list"*) echo 11111111${last#00000000};;
+"port show"*fixed_ips*) printf '"subnet_id": "%s",\\n' """ + SUBNET + """;;
+"port show"*mac_address*) echo 02:00:00:00:00:01;;
+"port show"*allowed_address_pairs*) cat $0.port.$last 2>/dev/null;;
+"port set"*) echo "$4" >$0.port.$last;;
+"port unset"*) rm $0.port.$last;;
+*) exit 1;;
+esac
+"""
+
+
+def test_agents_that_are_not_promotable_share_node_attributes(lab, cluster):
+    def write(name, text):
+        path = os.path.join(lab.directory, name)
+        with open(path, "w", encoding="ascii") as f:
+            f.write(text)
+        os.chmod(path, 0o755)
+        return path
+
+    def ports():
+        return [name[-1] for name in os.listdir(lab.directory) if name.startswith("openstack.port.")]
+
+    common = "openrc = %s  openstackcli = %s" % (write("openrc", "true\n"), write("openstack", OPENSTACK_STUB))
+    write("metadata.alpha", "1")
+    write("metadata.beta", "2")
+    c = cluster(arbiter="none", service=None, groups=[
+        "group info { nodes = {alpha, beta}  everywhere = yes\n ocf info { agent = heartbeat:openstack-info  curlcli = %s  %s } }\n" % (
+            write("metadata", METADATA_STUB), common),
+        "group web { nodes = {alpha, beta}  after = {info}  failback = manual\n"
+        " ocf port { agent = heartbeat:openstack-virtual-ip  ip = 10.77.0.111  subnet_id = %s  %s } }\n" % (SUBNET, common)])
+    c.start(timeout=90)
+    for name, port in (("beta", "2"), ("alpha", "1")):
+        c.move_when_fit("web", name)
+        assert ports() == [port]
+    assert c["alpha"].stop() == 0
+    c.wait_group("web", "beta")
+    assert ports() == ["2"]
+    assert all("not found" not in node.log() for node in c.nodes.values())

@@ -6,6 +6,7 @@ import signal
 import pytest
 
 from lab import wait_for
+from lab.gate import CLSACT_ONLY
 from lab.haven import NO_DEATH, group_text, haven_program
 from lab.health import problems, wait_cleared, wait_healthy, wait_problem
 from lab.switch import Switch
@@ -168,6 +169,7 @@ def test_an_interface_without_the_lease_filter_is_reported(cluster, gate, code):
     beta = c.machine("beta")
     beta.run("ip", "link", "add", "old0", "type", "veth", "peer", "name", "old1")
     beta.run("tc", "qdisc", "add", "dev", "old1", "ingress")
+    c["beta"].wrap = CLSACT_ONLY
     c.start()
     if c["alpha"].status()["gate"]["state"] == "impossible":
         pytest.skip("the kernel does not permit the eBPF lease filter")

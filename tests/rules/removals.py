@@ -27,6 +27,7 @@ KG = "src/cluster/copies_govern.c"
 KE = "sim/world_engine.c"
 LO = "src/cluster/lock.c"
 MI = "src/cluster/migration.c"
+P = "src/cluster/park.c"
 
 RANDOM = "random --arbiter all"
 DATA = "random --arbiter all --data"
@@ -468,6 +469,30 @@ REMOVALS = [
     ("freeze: a successor that serves gives the group up", 42, T, " && !freeze_refuses_handback(c, g, a)", "", "freeze-race"),
     ("freeze: handbacks are not limited", 42, "src/cluster/freeze_govern.c",
      "if (h->count == HANDBACKS_MAX)", "if (false)", "freeze-flapping"),
+    ("freeze: a database is handed back after another node was chosen", 42, "src/cluster/freeze_govern.c",
+     "if (!is_untouched(a) && (", "if (false && (", None),
+    ("new leader: an earlier term's failover is forgotten", 42, "src/cluster/leader.c",
+     ", .handback = freeze_inherited(c, g)", "", "freeze-new-leader"),
+    ("new leader: the frozen owner ignores the reports", 42, "src/cluster/freeze_govern.c",
+     "&& reports_prove_succession(c, g, a)", "&& false", "freeze-new-leader"),
+    ("new leader: the frozen owner ignores sealed epochs", 42, "src/cluster/freeze_govern.c",
+     "!instant_before(is->sealed_at, frozen) ||", "", "freeze-new-leader-outdated"),
+    ("freeze: a primary without a successor is restarted", 42, "src/cluster/freeze.c",
+     "(freeze_allows_handback(c, g) || a->owner == NODE_NONE)", "freeze_allows_handback(c, g)", "freeze-only-primary"),
+    ("park: a failback restarts the group", 43, P, "if (!park_is_possible(c, g) || ", "if (true || ", "freeze-failback"),
+    ("park: a process with a fencing token is parked", 43, P, " || group->uses_epoch", "", "freeze-failback-token"),
+    ("park: a database is parked", 43, P, " || group->copies", "", None),
+    ("park: the epoch is not sealed", 43, P, "        tenure_seal(t, t->epoch);\n", "", None),
+    ("park: a group stays parked without a failback", 43, P, "if (!why && !park_is_useful(c, g))", "if (false)", "freeze-no-failback"),
+    ("park: a group that runs with a frozen one is stopped", 44, P, "if (unit_may_return(c, g))", "if (false)", "freeze-with"),
+    ("freeze: a dependent resumes after its provider has restarted", 44, "src/cluster/freeze.c",
+     "return restart_with_frozen_reason(c, g);", "return NULL;", "freeze-dependent-restarts"),
+    ("freeze: a frozen group waits for a slow stop", 45, T, "= freeze_releases_early(c, g, a);", "= false;", "freeze-slow-stop"),
+    ("flapping: the failback is not delayed", 46, "src/cluster/fitness.c", " && !flaps(c, g, i)", "", "failback-flapping"),
+    ("flapping: the failback is delayed beside an earlier release", 46, "src/cluster/flapping.c",
+     "freeze_is_supported(c);", "true;", "failback-flapping-earlier-release"),
+    ("new leader: a node that was isolated does not listen first", 47, "src/cluster/election.c",
+     "if (instant_before(c->now, c->listen_until))", "if (false)", "freeze-listens"),
 ]
 
 # The first is removed and nothing happens, for another rule covers for it: the row with both removed.

@@ -77,7 +77,7 @@ static void add_handlers(struct sheet *f, const struct drbd_file *d)
 static void add_node(struct sheet *f, const struct data_settings *s, const struct drbd_file *d, uint8_t node,
                      const char *name)
 {
-        const char *address = s->node[node].address;
+        const char *address = data_node_address(&s->node[node]);
         bool six = strchr(address, ':') != NULL;
 
         add(f, "    on %s {\n", name);

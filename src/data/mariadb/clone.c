@@ -191,9 +191,10 @@ static int start_receiving(struct data *d)
         char port[16];
         struct helper h;
         const char *room = m->redundant || m->may_discard ? "may-remove" : "keep";
-        char *argv[] = {h.program,  (char *)"receive", d->settings.node[d->settings.self].address,
-                        port,       d->settings.data,  (char *)room,
-                        h.mbstream, h.mariabackup,     NULL};
+        char *argv[] = {
+                h.program,  (char *)"receive", (char *)data_node_address(&d->settings.node[d->settings.self]),
+                port,       d->settings.data,  (char *)room,
+                h.mbstream, h.mariabackup,     NULL};
         char *environment[] = {h.secret, NULL};
         uint16_t number = d->settings.node[d->settings.self].port;
 

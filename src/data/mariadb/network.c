@@ -86,7 +86,7 @@ static bool find_lacking(const struct data_settings *s, const char *list, uint16
         struct ip own;
 
         lacking[0] = '\0';
-        if (ip_parse(s->node[s->self].address, &own) == 0)
+        if (ip_parse(data_node_address(&s->node[s->self]), &own) == 0)
                 add_if_lacking(list, port, &own, lacking);
         for (size_t i = 0; i < s->virtual_ips.count; i++)
                 add_if_lacking(list, port, &s->virtual_ips.ip[i], lacking);

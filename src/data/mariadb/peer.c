@@ -106,7 +106,7 @@ static void call(struct data *d, uint8_t node)
         mysql_options(p->sql, MYSQL_OPT_NONBLOCK, 0);
         mysql_options(p->sql, MYSQL_OPT_PROTOCOL, &tcp);
         mysql_options(p->sql, MYSQL_OPT_LOCAL_INFILE, &off);
-        mysql_options(p->sql, MYSQL_OPT_BIND, d->settings.node[d->settings.self].address);
+        mysql_options(p->sql, MYSQL_OPT_BIND, data_node_address(&d->settings.node[d->settings.self]));
         mysql_options(p->sql, MYSQL_INIT_COMMAND, MARIA_SESSION_SQL);
         mysql_options(p->sql, MYSQL_SET_CHARSET_NAME, "utf8mb4");
         mysql_options(p->sql, MYSQL_OPT_SSL_ENFORCE, &use_tls);

@@ -108,7 +108,7 @@ static void override_addresses(const struct data *d)
         struct ip own;
 
         text_copy(list, sizeof(list), pg_conf_value(conf_of(d), "listen_addresses", "localhost"));
-        if (ip_parse(s->node[s->self].address, &own) == 0)
+        if (ip_parse(data_node_address(&s->node[s->self]), &own) == 0)
                 list_add(list, sizeof(list), &own);
         for (size_t i = 0; i < s->virtual_ips.count; i++)
                 list_add(list, sizeof(list), &s->virtual_ips.ip[i]);

@@ -77,7 +77,7 @@ PGconn *pg_node_connect(struct data *d, uint8_t node, bool replication, char *wh
 {
         char port[16];
         const struct pg_option options[] = {
-                {"host", d->settings.node[node].address},
+                {"host", data_node_address(&d->settings.node[node])},
                 {"port", port},
                 {"user", PG_ROLE},
                 {"passfile", pg_of(d)->place.passfile},

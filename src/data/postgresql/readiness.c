@@ -91,7 +91,7 @@ static bool find_deaf_address(const struct data *d, char to[static IP_TEXT])
         for (size_t i = 0; i < s->virtual_ips.count; i++)
                 if (!is_listening(d, &s->virtual_ips.ip[i]))
                         return ip_format(&s->virtual_ips.ip[i], to) != NULL;
-        return ip_parse(s->node[s->self].address, &ip) == 0 && !is_listening(d, &ip) &&
+        return ip_parse(data_node_address(&s->node[s->self]), &ip) == 0 && !is_listening(d, &ip) &&
                ip_format(&ip, to) != NULL;
 }
 

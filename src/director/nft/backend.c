@@ -1,12 +1,13 @@
 /* The director's nftables backend (backend.h). The helper program haven-nft reads and changes the table, one
  * call at a time. A command that arrives during a call is carried out afterwards. Changes by other programs
- * are detected by comparing a digest of the kernel's table. */
+ * are detected by comparing a digest of the kernel's table, periodically and after a notification. */
 #include "director/director_inside.h"
 
 #include "base/file.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "director/nft/digest.h"
+#include "director/nft/events.h"
 #include "director/nft/name.h"
 #include "director/nft/text.h"
 #include "director/nft/wire.h"
@@ -23,6 +24,9 @@
  * the most recent request. */
 #define COUNT_EACH span_s(1)
 #define ASKED_FOR  span_s(5)
+/* The minimum interval between comparisons that notifications cause. It limits the load if another program
+ * keeps changing the table. */
+#define REACT_EVERY span_ms(200)
 
 /* State that is saved for a restarted daemon: the digest of the kernel's table after the last change, and a
  * hash of the services and servers from which the table was built. */
@@ -207,6 +211,29 @@ static void now_it_is(struct director *d)
         d->nft.known = true;
 }
 
+static void on_notification(void *user)
+{
+        struct director *d = user;
+
+        d->nft.notified = true;
+        director_turn_soon(d);
+}
+
+/* Errors are ignored, because the periodic comparison still finds changes. */
+static void listen_for_changes(struct director *d)
+{
+        if (!d->nft.events &&
+            nft_events_new(d->setup.loop, d->nft.table, on_notification, d, &d->nft.events) == 0)
+                d->nft.notified = true; /* A change might have come before the socket was open. */
+}
+
+static void stop_listening(struct director *d)
+{
+        nft_events_free(d->nft.events);
+        d->nft.events = NULL;
+        d->nft.notified = false;
+}
+
 static void made(struct director *d)
 {
         char path[DIRECTOR_PATH];
@@ -216,6 +243,7 @@ static void made(struct director *d)
         d->look_again = instant_add(instant_now(), LOOK_AGAIN);
         if (d->task == TASK_STOP) {
                 unlink(director_file(d, "nft", path));
+                stop_listening(d);
                 table_free(&d->actual);
                 d->nft.known = false;
                 director_end(d, DIRECTOR_EV_STOPPED, "");
@@ -223,6 +251,7 @@ static void made(struct director *d)
         }
         now_it_is(d);
         keep(d);
+        listen_for_changes(d);
         if (d->task == TASK_START)
                 d->active = d->more = true;
         director_look_at_forwarding(d);
@@ -445,6 +474,27 @@ static instant counts_due(const struct director *d)
         return due;
 }
 
+static instant notification_due(const struct director *d)
+{
+        return d->nft.notified ? d->nft.react_at : INSTANT_NEVER;
+}
+
+static instant next_due(const struct director *d)
+{
+        return instant_min(counts_due(d), notification_due(d));
+}
+
+/* Makes the comparison due, unless the notification was about the director's own change. After a failure the
+ * table is unknown, and the comparison is already scheduled. */
+static void react(struct director *d, instant now)
+{
+        d->nft.notified = false;
+        if (!d->nft.known || is_untouched(d))
+                return;
+        d->nft.react_at = instant_add(now, REACT_EVERY);
+        d->look_again = now;
+}
+
 static void tend(struct director *d)
 {
         instant now = instant_now();
@@ -452,6 +502,8 @@ static void tend(struct director *d)
 
         while (farm_next_changed(d->farm) != SIZE_MAX)
                 changed = true;
+        if (instant_reached(now, notification_due(d)))
+                react(d, now);
         if (instant_reached(now, d->look_again) || (changed && !d->nft.known)) {
                 director_begin(d, TASK_VERIFY);
         } else if (changed) {
@@ -488,6 +540,7 @@ static int read_table(struct director *d, struct table *ret_table, size_t *ret_f
 static void done(struct director *d)
 {
         nft_job_free(d->nft.job);
+        stop_listening(d);
 }
 
 static void stand_by(struct director *d)
@@ -510,6 +563,6 @@ const struct backend backend_nft = {
         .turn = turn,
         .tend = tend,
         .busy = busy,
-        .due = counts_due,
+        .due = next_due,
         .read = read_table,
 };

@@ -1,6 +1,7 @@
 /* Connects libcurl to haven-checker's event loop, and maps libcurl's errors to check results. */
 #include "monitor/kinds/curl_loop.h"
 
+#include "base/vrf.h"
 #include "monitor/kinds/pattern.h"
 
 #include <errno.h>
@@ -269,6 +270,11 @@ void curl_loop_return(struct curl_loop *c, CURL *easy)
         c->stock[c->stock_count++] = easy;
 }
 
+static int on_new_socket(void *source, curl_socket_t fd, curlsocktype purpose)
+{
+        return vrf_bind(fd, vrf_of(source)) == 0 ? CURL_SOCKOPT_OK : CURL_SOCKOPT_ERROR;
+}
+
 struct curl_slist *curl_set_ends(CURL *easy, const struct ip *source, const struct ip *to)
 {
         char text[IP_TEXT + 16], ip[IP_TEXT];
@@ -277,6 +283,8 @@ struct curl_slist *curl_set_ends(CURL *easy, const struct ip *source, const stru
         if (source->family != 0) {
                 snprintf(text, sizeof(text), "host!%s", ip_format(source, ip));
                 curl_easy_setopt(easy, CURLOPT_INTERFACE, text);
+                curl_easy_setopt(easy, CURLOPT_SOCKOPTFUNCTION, on_new_socket);
+                curl_easy_setopt(easy, CURLOPT_SOCKOPTDATA, (void *)source);
         }
         if (to->family != 0) {
                 snprintf(text, sizeof(text), to->family == AF_INET6 ? "::[%s]:" : "::%s:", ip_format(to, ip));

@@ -2,6 +2,7 @@
 #include "monitor/probe.h"
 
 #include "base/text.h"
+#include "base/vrf.h"
 
 #include <errno.h>
 #include <stdarg.h>
@@ -29,7 +30,8 @@ static int bind_to(int fd, const struct ip *source)
         /* Let connect() choose the source port instead of bind(). The kernel can then reuse a port for
          * different destinations, which allows more than 64 K connections from one source address. */
         setsockopt(fd, IPPROTO_IP, IP_BIND_ADDRESS_NO_PORT, &on, sizeof(on));
-        return bind(fd, (struct sockaddr *)&from, size) == -1 ? -errno : 0;
+        return vrf_bind(fd, vrf_of(source)) == -1 || bind(fd, (struct sockaddr *)&from, size) == -1 ? -errno
+                                                                                                    : 0;
 }
 
 int probe_connect(const struct ip *ip, uint16_t port, const struct ip *source)

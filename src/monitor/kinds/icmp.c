@@ -7,6 +7,7 @@
  * ignored. */
 #include "base/duration.h"
 #include "base/poll.h"
+#include "base/vrf.h"
 #include "monitor/icmp_socket.h"
 #include "monitor/probe.h"
 
@@ -233,8 +234,8 @@ struct outgoing {
 /* Sets the source address of a packet with IP_PKTINFO or IPV6_PKTINFO (RFC 3542). */
 static void set_source(struct msghdr *m, void *bytes, const struct ip *source)
 {
-        struct in_pktinfo v4 = {0};
-        struct in6_pktinfo v6 = {0};
+        struct in_pktinfo v4 = {.ipi_ifindex = (int)vrf_of(source)};
+        struct in6_pktinfo v6 = {.ipi6_ifindex = (unsigned)v4.ipi_ifindex};
         bool six = source->family == AF_INET6;
         struct cmsghdr *c;
 

@@ -1,6 +1,8 @@
 /* UDP requests with retransmission, for the check types of haven-checker. */
 #include "monitor/kinds/question.h"
 
+#include "base/vrf.h"
+
 #include <assert.h>
 #include <errno.h>
 #include <stdlib.h>
@@ -110,7 +112,8 @@ static int connected_socket(const struct config_check *c)
 
         if (fd == -1)
                 return -errno;
-        if ((c->source.family &&
+        if (vrf_bind(fd, vrf_of(&c->source)) == -1 ||
+            (c->source.family &&
              bind(fd, (struct sockaddr *)&from, ip_to_sockaddr(&c->source, 0, &from)) == -1) ||
             connect(fd, (struct sockaddr *)&to, size) == -1) {
                 int error = errno;

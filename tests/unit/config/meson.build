@@ -4,6 +4,7 @@ config_paths = ['-DSOURCE="@0@"'.format(meson.current_source_dir()),
 
 test('config-files', executable('test-config-files', 'files_test.c', link_with: config_files, c_args: config_paths,
                                 dependencies: [config, cmocka]))
+test('config-bgp', executable('test-config-bgp', 'bgp_test.c', link_with: config_files, dependencies: [config, cmocka]))
 test('config-command', executable('test-config-command', 'command_test.c', dependencies: [config, cmocka]))
 test('config-period', executable('test-config-period', 'period_test.c', dependencies: [config, cmocka]))
 test('config-pool', executable('test-config-pool', 'pool_test.c', link_with: config_files, dependencies: [config, cmocka]))
@@ -21,6 +22,7 @@ test('config-words', executable('test-config-words', 'words_test.c', link_with: 
                                          '-DMANUAL_WEB="@0@/man/haven-web.5.scd"'.format(meson.project_source_root()),
                                          '-DMANUAL_FENCING="@0@/man/haven-fencing.5.scd"'.format(meson.project_source_root()),
                                          '-DMANUAL_GROUPS="@0@/man/haven-groups.5.scd"'.format(meson.project_source_root()),
+                                         '-DMANUAL_ARBITERS="@0@/man/haven-arbiters.5.scd"'.format(meson.project_source_root()),
                                          '-DMANUAL_PROTOCOL_CHECKS="@0@/man/haven-protocol-checks.7.scd"'.format(meson.project_source_root()),
                                          '-DMANUAL_FILESYSTEM="@0@/man/haven-filesystem.5.scd"'.format(meson.project_source_root()),
                                          '-DMANUAL_MIRROR="@0@/man/haven-mirror.5.scd"'.format(meson.project_source_root())],

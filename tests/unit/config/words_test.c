@@ -142,7 +142,8 @@ static void the_manual_says_what_the_table_says(void **state)
                          file_text(MANUAL_MIRROR),
                          file_text(MANUAL_FENCING),
                          file_text(MANUAL_PROTOCOL_CHECKS),
-                         file_text(MANUAL_GROUPS)};
+                         file_text(MANUAL_GROUPS),
+                         file_text(MANUAL_ARBITERS)};
         const struct word *w;
 
         for (size_t i = 0; (w = word_at(i)); i++) {
@@ -155,14 +156,15 @@ static void the_manual_says_what_the_table_says(void **state)
                                 strcmp(w->section, "real") == 0 || strcmp(w->section, "virtual") == 0 ||
                                 strcmp(w->section, "realserver") == 0;
                 const char *page =
-                        pages[dog || strcmp(w->section, "fence") == 0 ? 9
-                              : has_chapter(pages[10], w->section)    ? 10
-                              : strcmp(w->section, "group") == 0      ? 11
-                              : alerts                                ? 2
-                              : director                              ? 6
-                              : copy                                  ? 3
-                              : strcmp(w->section, "ocf") == 0        ? 4
-                              : strcmp(w->section, "web") == 0        ? 7
+                        pages[dog || strcmp(w->section, "fence") == 0   ? 9
+                              : has_chapter(pages[10], w->section)      ? 10
+                              : strcmp(w->section, "group") == 0        ? 11
+                              : strncmp(w->section, "arbiter ", 8) == 0 ? 12
+                              : alerts                                  ? 2
+                              : director                                ? 6
+                              : copy                                    ? 3
+                              : strcmp(w->section, "ocf") == 0          ? 4
+                              : strcmp(w->section, "web") == 0          ? 7
                               : strcmp(w->section, "check mirror") == 0 ||
                                               strcmp(w->section, "mirror") == 0 ||
                                               strcmp(w->section, "gluster") == 0
@@ -252,6 +254,7 @@ static void the_manual_knows_no_other_words(void **state)
         knows_no_other_words(MANUAL_MIRROR);
         knows_no_other_words(MANUAL_FENCING);
         knows_no_other_words(MANUAL_GROUPS);
+        knows_no_other_words(MANUAL_ARBITERS);
         knows_no_other_words(MANUAL_PROTOCOL_CHECKS);
 }
 

@@ -1,6 +1,7 @@
 /* The table as commands for nftables. What leads from one table to another is tried in the kernel, in a
  * network of the test's own: that part is skipped without root, or without nft(8). */
 #include "director/nft/digest.h"
+#include "director/nft/events.h"
 #include "director/nft/name.h"
 #include "director/nft/slots.h"
 #include "director/nft/text.h"
@@ -367,6 +368,34 @@ static void test_one_weight_is_one_small_change(void **state)
         table_free(&b);
 }
 
+static void count_notification(void *count)
+{
+        ++*(int *)count;
+}
+
+/* The kernel has queued its notifications when nft(8) exits. */
+static void test_only_changes_of_the_own_table_are_notified(void **state)
+{
+        struct nft_events *events;
+        uv_loop_t loop;
+        int count = 0;
+
+        if (!has_kernel)
+                skip();
+        assert_int_equal(system("nft add table inet " TABLE), 0);
+        assert_int_equal(uv_loop_init(&loop), 0);
+        assert_int_equal(nft_events_new(&loop, TABLE, count_notification, &count, &events), 0);
+        assert_int_equal(system("nft add table inet firewall"), 0);
+        uv_run(&loop, UV_RUN_NOWAIT);
+        assert_int_equal(count, 0);
+        assert_int_equal(system("nft flush ruleset"), 0);
+        uv_run(&loop, UV_RUN_NOWAIT);
+        assert_int_equal(count, 1);
+        nft_events_free(events);
+        uv_run(&loop, UV_RUN_DEFAULT);
+        assert_int_equal(uv_loop_close(&loop), 0);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -377,6 +406,7 @@ int main(void)
                 cmocka_unit_test(test_what_is_sent_is_what_comes),
                 cmocka_unit_test(test_a_change_leads_where_the_whole_would),
                 cmocka_unit_test(test_the_digest_is_another_after_any_change_and_not_without_one),
+                cmocka_unit_test(test_only_changes_of_the_own_table_are_notified),
         };
 
         has_kernel = geteuid() == 0 && unshare(CLONE_NEWNET) == 0 &&

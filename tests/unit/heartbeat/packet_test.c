@@ -217,6 +217,25 @@ static void frozen_groups_are_sent_as_recorded(void **state)
         assert_refused(packet_decode(golden, n, &back), PACKET_BAD_VALUE);
 }
 
+static void the_restart_report_is_sent_as_recorded(void **state)
+{
+        uint8_t golden[PACKET_BODY_MAX];
+        size_t n = sample_golden(GOLDEN "/body-1-restart.hex", golden, sizeof(golden));
+
+        sample_message(&message);
+        message.restart = (struct restart_report){.present = true,
+                                                  .unfreezable = 1ULL << 63 | 5,
+                                                  .group = 0x11223344,
+                                                  .cost = span_ms(5200),
+                                                  .gap = span_ms(3100)};
+        assert_int_equal(packet_encode(&message, body, sizeof(body)), n);
+        assert_memory_equal(body, golden, n);
+        assert_refused(packet_decode(golden, n, &back), PACKET_ACCEPTED);
+        assert_int_equal(packet_encode(&back, body, sizeof(body)), n);
+        assert_memory_equal(body, golden, n);
+        assert_refused(packet_decode(golden, n - 1, &back), PACKET_BAD_LENGTH);
+}
+
 static void migration_phases_keep_their_numbers(void **state)
 {
         static const enum migration_phase phases[] = {
@@ -544,6 +563,7 @@ int main(void)
                 cmocka_unit_test(a_restarting_group_is_sent_as_recorded),
                 cmocka_unit_test(a_migration_is_sent_as_recorded),
                 cmocka_unit_test(frozen_groups_are_sent_as_recorded),
+                cmocka_unit_test(the_restart_report_is_sent_as_recorded),
                 cmocka_unit_test(migration_phases_keep_their_numbers),
                 cmocka_unit_test(a_request_to_detach_is_flag_256),
                 cmocka_unit_test(a_penalty_is_said_where_there_is_one),

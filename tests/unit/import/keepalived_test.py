@@ -125,6 +125,32 @@ def test_the_interface_of_an_instance_is_tracked_if_it_has_no_virtual_ip(run):
     assert re.search(r"check interface \{[^}]*device = eth0", text), text
 
 
+@pytest.mark.parametrize("more, renamed", [("", True), ("track_interface {\n eth0\n}", False)])
+def test_an_interface_with_another_name_on_one_node(run, more, renamed):
+    one, two = (INSTANCE % "").replace(".N", ".1"), (INSTANCE.replace("eth0", "ens18") % more).replace(".N", ".2")
+    done = run("keepalived", "a=one", "b=two", one=one, two=two)
+    text = " ".join(done.stdout.split())
+    assert ("eth0=ens18" in text, "192.0.2.100/24 { device = eth0" in text, "names no interface" in done.stderr) == (
+        renamed, renamed, not renamed), done.stdout + done.stderr
+
+
+@pytest.mark.parametrize("body, mac", [
+    ("virtual_router_id 51\nuse_vmac", "00:00:5e:00:01:33"),
+    ("virtual_router_id 51\nuse_vmac vrrp.51\nvmac_xmit_base", "00:00:5e:00:01:33"),
+    ("virtual_router_id 7\nuse_vmac vrrp.7 02:01:02:03:04:05", "02:01:02:03:04:05"),
+    ("virtual_router_id 7\nuse_vmac 02:01:02:03:04:", "02:01:02:03:04:07"),
+])
+def test_use_vmac_keeps_the_mac_address(pair, body, mac):
+    text, report = pair(body=body + "\nvirtual_ipaddress_excluded { 198.51.100.1/24 dev eth1 }")
+    assert re.findall(r"mac = (\S+)", text) == [mac]
+    assert report.count("update firewall rules") == 1
+
+
+def test_use_vmac_of_an_ipv6_instance(run):
+    text = (INSTANCE % "virtual_router_id 1\nuse_vmac").replace("192.0.2.100/24", "fd00::100/64").replace("192.0.2.", "fd00::")
+    assert "00:00:5e:00:02:01" in run("keepalived", "a=one", "b=two", one=text.replace(":N", ":1"), two=text.replace(":N", ":2")).stdout
+
+
 def test_a_script_of_all_instances_is_not_reported_as_shared(pair):
     second = (INSTANCE % TRACK).replace("web", "db").replace(".100", ".101")
     assert "only some" not in pair(script("script /bin/probe") + second, TRACK)[1]

@@ -8,7 +8,7 @@ test('main-cgroup', executable('test_main_cgroup', 'test_cgroup.c', link_with: c
 fake_core = executable('fake_core', 'fake_core.c', dependencies: main_dep)
 test('main-supervisor', executable('test_main_supervisor', 'test_supervisor.c', dependencies: [main_dep, cmocka]),
      protocol: 'tap', suite: 'unit', env: ['CMOCKA_MESSAGE_OUTPUT=TAP'], args: [havend, fake_core], timeout: 60)
-helpers = [haven_alert, haven_checker, haven_detached, haven_disk, haven_etcd, haven_fence_disk, haven_guard, haven_look, haven_pill,
+helpers = [haven_alert, haven_checker, haven_cloud, haven_detached, haven_disk, haven_etcd, haven_fence_disk, haven_guard, haven_look, haven_pill,
            haven_witness] + haven_look_sql
 if nftables.found()
   helpers += haven_nft

@@ -234,6 +234,25 @@ static void a_frozen_group_resumes_only_in_its_epoch(void **state)
         close(fd);
 }
 
+static void only_a_frozen_group_is_reassigned(void **state)
+{
+        int fd;
+        struct ledger *l = fresh(&fd);
+        struct ledger_group *g = ledger_group(l, 1);
+        struct epoch epoch = {1, 2}, later = {1, 3};
+
+        assert_true(ledger_group_hold(l, g, epoch));
+        ledger_group_reassign(g, later);
+        assert_false(ledger_group_hold(l, g, later));
+        ledger_group_freeze(g);
+        ledger_group_seal(g, epoch);
+        assert_false(ledger_group_hold(l, g, epoch));
+        ledger_group_reassign(g, later);
+        assert_true(ledger_group_hold(l, g, later));
+        ledger_unmap(l);
+        close(fd);
+}
+
 static void version_8_has_its_flags_at_the_recorded_offsets(void **state)
 {
         int fd;
@@ -314,6 +333,7 @@ int main(void)
                 cmocka_unit_test(one_of_an_earlier_layout_goes_on),
                 cmocka_unit_test(version_8_has_its_flags_at_the_recorded_offsets),
                 cmocka_unit_test(a_frozen_group_resumes_only_in_its_epoch),
+                cmocka_unit_test(only_a_frozen_group_is_reassigned),
                 cmocka_unit_test(a_renewal_moves_the_supervisors_timer),
         };
 

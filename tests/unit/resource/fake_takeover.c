@@ -149,6 +149,16 @@ enum address_state address_state(const struct address *a)
         return a->state;
 }
 
+const char *address_device(const struct address *a)
+{
+        return "";
+}
+
+bool address_carrier(const struct address *a)
+{
+        return a->state != ADDRESS_WAITING;
+}
+
 const char *address_text(const struct address *a)
 {
         return a->state == ADDRESS_WAITING ? "waiting for none0" : "";

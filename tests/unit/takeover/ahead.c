@@ -94,6 +94,7 @@ static void who_lets_pass_before_the_gate_is_overtaken(void **state)
 
         begin(&n, false);
         assert_true(answers());
+        await_first();
         assert_int_equal(tcx_add_first(v0, GATE_IN, other), 0);
         assert_int_equal(tcx_add_first(v0, GATE_OUT, other), 0);
         await_first();

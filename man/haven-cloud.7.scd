@@ -1,0 +1,191 @@
+haven-cloud(7)
+
+# NAME
+
+haven-cloud - virtual IPs that a cloud provider's API moves between the nodes
+
+# SYNOPSIS
+
+```
+address 203.0.113.10/32 {
+	device = eth0
+	provider = hetzner-floating
+	provider-credentials = /etc/haven/hetzner.token
+}
+```
+
+# DESCRIPTION
+
+Most cloud networks ignore the ARP announcements with which haven normally moves a virtual IP. If an *address* section has the setting
+*provider*, haven also asks the provider's API to route the address to the active node, and keeps verifying the result. *haven.conf*(5)
+describes the settings. The built-in providers have been tested against local imitations of their APIs, not against the providers
+themselves.
+
+The requests are made by the helper process *haven-cloud*, which runs as the user *haven* or *nobody*. Each node of the group has one such
+process for all addresses that use the same URLs and credentials.
+
+## Start and stop
+
+The node adds the address to its interface, and reads the assignment from the provider. If the provider routes the address elsewhere, the
+node assigns it, and reads again until the provider confirms the change. Only then is the address started, and only then do the resources
+that are listed after it start. The node sends no ARP probes or announcements for the address.
+
+A failover does not involve the previous node. A stop removes the address from the interface but does not unassign it at the provider,
+because the next active node might already have it.
+
+Before a switchover, the target node checks the API. If the check fails twice, the switchover is canceled and the group keeps running,
+unless no other node can run the group. A failback waits until a start that is in progress has finished.
+
+## Verification
+
+A node begins an assignment only while it has a valid lease (its time-limited permission to run groups). A request that was already sent
+cannot be recalled, however, and can complete after another node has taken over. The active node therefore keeps reading the assignment, and
+assigns the address again if it has moved. *haven events* reports each such repair.
+
+After a start, the interval between reads begins at 1 s and doubles until it reaches *provider-interval*. The node reads at once and begins
+this sequence again when another node comes online or stops the group, when a frozen group resumes, and after a restart of
+haven-core. A group that resumes, or is adopted by a new haven-core, does not wait for that read. During maintenance, the node reads the
+assignment but does not change it.
+
+On the active node, *haven status* shows the result of the latest read with its age, and any error that has occurred since:
+
+```
+the provider routes it to this node (server 4711), read 3 s ago
+```
+
+## Errors
+
+An error of the API does not affect a running group whose address is in place. Other errors are handled as follows:
+
+- If the API does not answer or reports a temporary error, the node retries with pauses of up to 8 s. This does not count against the
+  group's *restart* setting. After *provider-timeout*, the group moves to another node if one is healthy, and otherwise the node keeps
+  trying. A node that has timed out is avoided for five times *provider-timeout*, or until you run *haven clear* there.
+- If the API reports that its rate limit is exceeded, all requests of the node pause. The pause follows the header Retry-After, up to 5
+  minutes, and is longer if the error persists.
+- If the provider refuses four requests in a row, for example because of a missing permission, the address fails with the provider's
+  error message. The group then fails over as after any other failure.
+
+## Readiness check
+
+Every node of the group checks the API at twice *provider-interval*. The check reads the assignment and tests as much of an assignment as is
+possible without changing anything. If the check fails, *haven health* lists the problem *provider-refused* or *provider-unreachable*, and
+haven prefers other nodes.
+
+## Rate limits
+
+haven limits the requests of all nodes together to the rates below. Half of the rate is reserved for assignments. If a cluster has so many
+addresses that the other half does not suffice, haven lengthens *provider-interval* automatically. Other programs that use the same
+account share the provider's limit, and haven does not know about them.
+
+[[ *Provider*
+:[ *Requests*
+:[ *Shortest interval*
+|  Hetzner Cloud
+:  3600, refilled at 1 per second
+:  4 s for each address and node
+|  AWS, OpenStack
+:  50, refilled at 5 per second
+:  0.8 s for each address and node
+|  script
+:  not limited
+:  *provider-interval*
+
+# PROVIDERS
+
+*hetzner-floating*
+	A floating IP of Hetzner Cloud, IPv4 or IPv6. An IPv6 floating IP is a /64 network, so all addresses in it must be in one group. The
+	check tests the token with an update of the floating IP that changes nothing.
+
+*hetzner-alias*
+	An alias IP in a private network of Hetzner Cloud. haven removes the alias from the server that has it, and then adds it to the active
+	node. The servers' other aliases are kept. The check tests the token with an update of the network that changes nothing.
+
+*aws-private*
+	A secondary private IPv4 address of an EC2 network interface. All nodes must be in one subnet. An Elastic IP that is associated with the
+	address moves with it. The check cannot test the permission to assign the address.
+
+*aws-elastic*
+	An Elastic IP, which haven associates with the primary private address of the node's interface. AWS translates the traffic to that
+	private address, so the services must listen there. An interface can have only one such address. The check makes a dry run.
+
+*aws-route*
+	An address outside the VPC's range, IPv4 or IPv6, for which each table in *provider-route-tables* has a host route. haven points these
+	routes to the node's interface. The check makes a dry run, and verifies that the interface's source/destination check is disabled.
+
+*openstack-floating*
+	A floating IP of OpenStack, which haven associates with the first fixed IPv4 address of the node's port. OpenStack translates the
+	traffic to that fixed address, so the services must listen there. A port can have only one such address. The check logs in and rejects
+	a credential that has only the role *reader*, but cannot test the permission to update the floating IP.
+
+*script*
+	Any other provider. See *PROVIDER SCRIPTS*.
+
+A node finds its own identity at the provider from the metadata service (Hetzner Cloud, AWS) and from the MAC address of the virtual IP's
+interface. The configuration is therefore the same on all nodes.
+
+# CREDENTIALS
+
+The file that *provider-credentials* names must exist on every node of the group, and must not be accessible to other users than its owner
+(mode 0600). Its contents depend on the provider:
+
+Hetzner Cloud
+	The API token, on the first line.
+
+AWS
+	The lines *AWS_ACCESS_KEY_ID=*_ID_ and *AWS_SECRET_ACCESS_KEY=*_KEY_, and optionally *AWS_SESSION_TOKEN=*_TOKEN_. Without the setting,
+	haven uses the IAM role of the instance, which is preferable.
+
+OpenStack
+	The lines *OS_APPLICATION_CREDENTIAL_ID=*_ID_ and *OS_APPLICATION_CREDENTIAL_SECRET=*_SECRET_.
+
+The case of the names, a leading *export*, quotes and other lines are ignored. The file is read again every ten minutes, and whenever the
+provider has refused a request. To replace a credential, write the new one to the file on all nodes, and then revoke the old one.
+
+# PROVIDER SCRIPTS
+
+With *provider = script*, haven runs *provider-command* with two more arguments: an action, and the virtual IP without its prefix length.
+The program runs as the user *haven* or *nobody*, and gets the contents of *provider-credentials* on its standard input. Its environment
+consists of *PATH*, *LC_ALL*, *HAVEN_NODE* (the name of this node) and *HAVEN_DEVICE* (the interface of the virtual IP).
+
+*status*
+	Prints where the provider routes the address, as one word: *here*, *elsewhere*, *nowhere*, or *moving* while an assignment is in
+	progress. A space and the provider's name for the machine that has the address may follow. The program must ask the provider, and must
+	not report a remembered result.
+
+*assign*
+	Asks the provider to route the address to this node, and need not wait for the result. haven may repeat this action, and kills the
+	program when the group stops or the lease expires. The action must therefore work from any state, and without the previous node.
+
+*check*
+	Runs after *status* in the readiness check. Tests that *assign* would work, without changing anything.
+
+*assign* may run for *provider-timeout*. *status* and *check* together may run for 25 s. The exit status has the following meaning. After a
+failure, haven quotes the program's standard error.
+
+[[ *Exit status*
+:[ *Meaning*
+|  0
+:  Success.
+|  75
+:  The provider's rate limit is exceeded.
+|  77
+:  The provider refuses the request, and an operator must act.
+|  any other
+:  A temporary error.
+
+The file _docs/examples/cloud/hetzner-robot_ in haven's source is an example.
+
+# LIMITS
+
+The lease filter, which blocks a virtual IP in the kernel of a node whose lease has expired, has no effect on traffic that the provider
+translates to the node's own address (*aws-elastic*, *openstack-floating*). Such traffic reaches the previous node until the provider has
+moved the address. Let haven start and stop the service, so that the service does not answer there.
+
+With *arbiter ping* or *arbiter none*, both sides of a network partition can run the group. They then take the address from each other at
+every *provider-interval*. Use an arbiter that prevents split brain.
+
+haven connects to the API directly, and does not use an HTTP proxy.
+
+# SEE ALSO
+
+*haven*(8), *haven.conf*(5), *haven-web*(5)

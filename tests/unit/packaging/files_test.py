@@ -1,0 +1,72 @@
+"""The RPM spec file and the firewalld services agree with the build and with haven's default ports."""
+import fnmatch
+import json
+import os
+import re
+import xml.etree.ElementTree as xml
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).resolve().parents[3]
+SPEC = (ROOT / "packaging/haven.spec").read_text(encoding="utf-8")
+SERVICES = sorted((ROOT / "packaging/firewalld").glob("*.xml"))
+
+
+def introspect(subject):
+    return json.loads(Path(os.environ["HAVEN_BUILD"], "meson-info", "intro-%s.json" % subject).read_text(encoding="utf-8"))
+
+
+def expand(path):
+    """Replaces the spec's directory macros with the directories of this build."""
+    options = {option["name"]: option["value"] for option in introspect("buildoptions")}
+    macros = {"_" + name: options[name] for name in ("sbindir", "libdir", "libexecdir", "datadir", "mandir", "includedir")}
+    macros |= {"_unitdir": options["systemd-units"] or "lib/systemd/system", "firewalld_services": "lib/firewalld/services"}
+    return re.sub(r"%\{(\w+)\}", lambda match: os.path.join(options["prefix"], macros[match[1]]), path)
+
+
+def packaged(installed):
+    """The installed files that each %files section selects."""
+    for section in re.findall(r"(?ms)^%files[^\n]*\n(.*?)\n\n", SPEC):
+        files = set()
+        for exclude, pattern in re.findall(r"(?m)^(%exclude )?(%\{.*)$", section):
+            matches = set(fnmatch.filter(installed, expand(pattern)))
+            assert matches, "%s is not installed" % pattern
+            files = files - matches if exclude else files | matches
+        yield from files
+
+
+def test_every_installed_file_is_in_exactly_one_rpm_package():
+    installed = sorted(path for path in introspect("installed").values() if path != "/etc/haven")
+    if not all(any(path.endswith(name) for path in installed) for name in ("/haven-mirror", "/haven.8")):
+        pytest.skip("this build lacks file mirroring or the manual pages")
+    assert sorted(packaged(installed)) == installed
+
+
+def test_the_spec_has_the_version_and_the_libraries_of_the_build():
+    version = introspect("projectinfo")["version"]
+    assert re.search(r"(?m)^Version: +(\S+)", SPEC)[1] == version
+    assert set(re.findall(r"haven-(\d+\.\d+\.\d+)", (ROOT / "docs/packages.md").read_text(encoding="utf-8"))) == {version}
+    text = "".join(path.read_text(encoding="utf-8") for path in [ROOT / "meson.build", *(ROOT / "src").rglob("meson.build")])
+    assert set(re.findall(r"\bdependency\('([^']+)'", text)) - {"cmocka", "threads"} <= set(re.findall(r"pkgconfig\((.*)\)", SPEC))
+
+
+def default_port(section, name="port"):
+    table = (ROOT / "src/config/words.c").read_text(encoding="utf-8")
+    return int(re.search(r'\{"%s", "%s",[^}]*?\.fallback = "(\d+)"' % (section, name), table)[1])
+
+
+def expected_ports():
+    cluster = default_port("cluster")
+    return {"haven": ["%d/udp" % cluster, "%d/tcp" % cluster, "%d/tcp" % (cluster + 1)],
+            "haven-mirror": ["%d/tcp" % default_port("mirror")],
+            "haven-web": ["%d/tcp" % default_port("web"), "%d/tcp" % default_port("web", "tls-port")],
+            "haven-witness": ["%d/udp" % default_port("arbiter witness")]}
+
+
+def test_the_firewalld_services_and_their_guide_have_the_default_ports():
+    ports = {path.stem: ["%(port)s/%(protocol)s" % port.attrib for port in xml.parse(path).findall("port")] for path in SERVICES}
+    assert ports == expected_ports()
+    guide = (ROOT / "docs/packages.md").read_text(encoding="utf-8")
+    for name, numbers in ports.items():
+        assert "| `%s` | %s |" % (name, ", ".join(numbers)) in guide

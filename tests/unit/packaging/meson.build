@@ -1,0 +1,1 @@
+test('packaging-files', pytest, args: ['-q', '-p', 'no:cacheprovider', files('files_test.py')], env: {'HAVEN_BUILD': meson.project_build_root()})
