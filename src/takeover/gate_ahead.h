@@ -31,7 +31,7 @@ struct gate_ahead_list {
                 unsigned ifindex;
                 bool wanted; /* If false, the thread detaches the filter. */
                 int result;  /* GATE_AHEAD_PENDING, 0, or the negative errno of attaching the filter. */
-                bool tidy;   /* For the thread: nothing is left to detach. */
+                bool tidy;   /* The thread has nothing to detach. */
         } link[];
 };
 

@@ -74,6 +74,8 @@ static bool hang_at_startup(struct takeover *t, struct link *link)
         int replaced = gate_hook_replace(&t->requests, link->index, gate_instance(t->gate), program);
         link->hook_tried = link->hook_known = true;
         link->hook_excluded = is_excluded(t, link);
+        /* The kernel drops all outgoing packets of an interface while it removes a qdisc. */
+        link->keeps_clsact = replaced > 0 && t->gate_in_use;
         int r = replaced < 0 ? replaced : 0;
         if (link->hook_excluded)
                 r = has_virtual_ip(t, link) ? GATE_EXCLUDED : 0;
@@ -96,9 +98,12 @@ static void keep_ahead(struct takeover *t)
         for (int pending = 1; pending >= 0; pending--)
                 for (size_t i = 0; i < t->interfaces.link_count; i++) {
                         const struct link *link = &t->interfaces.links[i];
+                        bool wanted = t->gate && !link->hook_excluded;
                         if (link->hook_pending == pending)
-                                list->link[list->count++] = (struct gate_ahead_link){
-                                        .ifindex = link->index, .wanted = t->gate && !link->hook_excluded};
+                                list->link[list->count++] =
+                                        (struct gate_ahead_link){.ifindex = link->index,
+                                                                 .wanted = wanted,
+                                                                 .tidy = wanted && link->keeps_clsact};
                 }
         gate_ahead_watch(t->ahead, list);
 }
@@ -234,6 +239,7 @@ int takeover_gate_guard(struct takeover *t, const struct ip *ip, uint8_t prefix,
 {
         int r = t->gate ? gate_guard(t->gate, ip, prefix, leased) : 0;
 
+        t->gate_in_use |= leased;
         return r == 0 && t->gate ? vmac_guard(t, ip, leased) : r;
 }
 

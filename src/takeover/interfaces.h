@@ -36,6 +36,7 @@ struct link {
         bool hook_pending; /* The filter is not attached yet, and the thread of gate_ahead.h will attach it. */
         bool hook_known;   /* The interface has been examined before. */
         bool hook_excluded; /* The interface is not to have the filter. */
+        bool keeps_clsact;  /* An inherited clsact filter stays attached beside the TCX program. */
 };
 
 struct interfaces {

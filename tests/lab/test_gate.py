@@ -421,12 +421,18 @@ def test_an_upgrade_in_place_loses_no_packet_and_keeps_the_filter(cluster, lab):
         install(alpha, name, release(name))
     before = now()
     alpha.haven("restart")
-    needs_gate(c)
+    wait_for(lambda: len(in_tcx(alpha.machine, "lo", "front", "back")) == 6, 10, "the filter is in TCX")
+    assert gate_of(c, "alpha")["state"] == "in-force"
     assert crowd.client.noticed(before, c.wait_quiet(crowd.client, 0.3)) == []
+    assert len(pieces(alpha.machine)[1]) == 3, "removing a qdisc drops packets"
     still, go_on = stop_still(alpha, "stopped")
     crowd.front.wait_answer("beta", after=still)
     assert crowd.last_of_alpha() < crowd.front.first("beta", after=still)
     go_on()
+    c.wait_group("web", "beta")
+    wait_for(lambda: not alpha.machine.holds(c.address), 10, "alpha has removed the virtual IP")
+    alpha.haven("restart")
+    wait_settled(alpha)
 
 
 @needs_tcx
