@@ -106,6 +106,26 @@ static void returning_node_listens(struct stage *s)
         expect(s, world_leader(s->w) == leader, "the returning node has deposed the leader");
 }
 
+/* A failed switch returns after the leases have expired, but before the nodes declare each other offline. The
+ * leader reaches its ping targets first, and commits the move that its loss of the carrier has caused. */
+static void switch_returns_before_timeout(struct stage *s)
+{
+        uint8_t leader = world_leader(s->w);
+        span began = world_now(s->w);
+
+        stage_wait_some(s, span_ms(100));
+        disturbance_run(s->w, DISTURB_CABLES, world_all_nodes(s->w), span_ms(2500 + world_random(s->w, 200)));
+        world_unable(s->w, !leader, leader, true);
+        world_isolate(s->w, leader, true);
+        stage_wait_some(s, span_ms(150));
+        world_isolate(s->w, leader, false);
+        stage_wait_some(s, span_ms(150));
+        world_unable(s->w, !leader, leader, false);
+        stage_run(s, span_s(20));
+        expect_holder(s, leader, leader);
+        expect(s, world_started_at(s->w, leader, leader).us < began.us, "group%u was restarted", leader);
+}
+
 /* The owner returns just as its successor finishes the start. Either may serve, but neither starts again. */
 static void returns_as_successor_serves(struct stage *s)
 {
@@ -394,6 +414,10 @@ const struct scenario scenarios_freeze[] = {
          "a node that was isolated listens for a leader before it holds an election",
          {.nodes = 2, .arbiter = &arbiter_ping, SLOW},
          returning_node_listens},
+        {"freeze-switch",
+         "the leader waits for the successor's report before it ends the epoch of a frozen group",
+         {.nodes = 2, .arbiter = &arbiter_ping, .dead = {3000000}, SLOW, .uses_epoch = true},
+         switch_returns_before_timeout},
         {"freeze-primary",
          "a primary outlasts a disturbance of all nodes",
          {.nodes = 3, .copies = 1, FREEZES},

@@ -75,6 +75,9 @@ void freeze_record_successor(struct cluster *c, uint8_t g, const struct assignme
 struct handback freeze_inherited(const struct cluster *c, uint8_t g);
 /* Returns whether the source of a move has frozen the group and cannot resume it, so the target may start. */
 bool freeze_source_is_frozen(const struct cluster *c, uint8_t g, const struct assignment *a);
+/* Returns whether the leader cannot decide on a handback to the node `frozen` yet, because the successor is
+ * online but has not reported since the latest decision. */
+bool freeze_awaits_successor(const struct cluster *c, uint8_t g, uint8_t frozen);
 /* Returns whether `from` must stay in the entry, because the frozen owner would otherwise resume the group
  * without proof that the successor has never served it. */
 bool freeze_handback_is_unproven(const struct cluster *c, uint8_t g, const struct assignment *a);

@@ -98,6 +98,14 @@ static bool successor_can_yield(const struct cluster *c, uint8_t g, const struct
                epoch_compare(h.sealed, a->epoch) < 0;
 }
 
+bool freeze_awaits_successor(const struct cluster *c, uint8_t g, uint8_t frozen)
+{
+        uint8_t successor = assigned(c, g)->owner;
+
+        return successor != NODE_NONE && successor != frozen && peer_present(c, successor) &&
+               !report_is_current(c, successor);
+}
+
 /* Returns whether placement would leave the group on the node. */
 static bool may_stay_on(const struct cluster *c, uint8_t g, const struct assignment *a, uint8_t node)
 {

@@ -603,8 +603,9 @@ static void place_unit(struct cluster *c, const struct placement_query *q, uint6
                 return;
         if (on_failure_holds(c, unit, p->why))
                 return;
-        /* A failback would end the epoch of a frozen group that may be about to be handed back. */
-        if (p->why == PLACEMENT_FAILBACK && is_frozen_on(c, unit, p->to))
+        /* A move would end the epoch of a frozen group that may be about to be handed back (rule 42). */
+        if (p->to != NODE_NONE && is_frozen_on(c, unit, p->to) &&
+            (p->why == PLACEMENT_FAILBACK || freeze_awaits_successor(c, p->lead, p->to)))
                 return;
         for (; unit; unit &= unit - 1)
                 place_group(c, q, (uint8_t)__builtin_ctzll(unit), p, now);

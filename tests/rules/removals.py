@@ -477,6 +477,7 @@ REMOVALS = [
      "&& reports_prove_succession(c, g, a)", "&& false", "freeze-new-leader"),
     ("new leader: the frozen owner ignores sealed epochs", 42, "src/cluster/freeze_govern.c",
      "!instant_before(is->sealed_at, frozen) ||", "", "freeze-new-leader-outdated"),
+    ("freeze: the successor's report is not awaited", 42, G, " || freeze_awaits_successor(c, p->lead, p->to)", "", "freeze-switch"),
     ("freeze: a primary without a successor is restarted", 42, "src/cluster/freeze.c",
      "(freeze_allows_handback(c, g) || a->owner == NODE_NONE)", "freeze_allows_handback(c, g)", "freeze-only-primary"),
     ("park: a failback restarts the group", 43, P, "if (!park_is_possible(c, g) || ", "if (true || ", "freeze-failback"),
