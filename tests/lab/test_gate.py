@@ -94,6 +94,11 @@ class Crowd:
 
     def __init__(self, c, lab):
         client = lab.add_client(networks=("front", "back"))
+        # A node cannot resolve IPv6 neighbors while its link-local address is tentative. The queued replies would fill the
+        # send buffer of the echo service, which would then answer no client.
+        for node in c.running():
+            wait_for(lambda: not node.machine.run("ip", "-6", "address", "show", "tentative", "up").stdout, 30,
+                     "duplicate address detection ends on " + node.name)
         self.front = Asker(client, c.address, ADDRESS6)
         self.back = Asker(client, c.address, ADDRESS6, "back")
         self.client = Prober(client, c.address, interval=0.001)
