@@ -112,9 +112,9 @@ COMMANDS = ["status", "health --timeout 1s", "events -n 1000", "events --all -n 
             "agents --try thing --yes", "move agent beta --no-wait", "explain web", "explain agent", "explain script", "explain disk"]
 ROUTES = "", "status", "events", "timeline", "checks", "lvs", "explain?group=agent", "foresee", "metrics", "node", "group/web/active"
 # The settings with free text that hold no secret, such as names and the paths of keys.
-PUBLIC = """base brick ca cert cert-key certificate config data database device directory disk for group host hosts key key-prefix
-    lease ldirectord mount path persistence-engine plug pool program programs query replication-ca runs-in server-name service state type
-    user users""".split()
+PUBLIC = """base bgp-socket brick ca cert cert-key certificate config data database device directory disk for group host hosts key
+    key-prefix lease ldirectord mount path persistence-engine plug pool program programs query replication-ca runs-in server-name service
+    state type user users""".split()
 FREE_TEXT = "text|texts|line|string|command|mirror_command|path|file|url|own_url|endpoints|headers|environment|sip_uri"
 
 
