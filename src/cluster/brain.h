@@ -140,7 +140,7 @@ struct pacing {
         instant slow_until;
         span told;       /* the value of `dead` that was last logged */
         span dead;       /* leader: the chosen failure timeout */
-        instant changed; /* leader: when it was chosen */
+        instant changed; /* leader: when it was chosen, or last kept because a group was starting */
 };
 
 struct cluster {

@@ -10,6 +10,7 @@ _Static_assert(PACE_LINKS == CLUSTER_LINKS_MAX, "each link is a source");
 
 #define BREATH    span_ms(1) /* shorter delays are ignored, because this is the timer resolution */
 #define BEGINNING span_s(5)  /* delays are ignored for this long after either haven-core has started */
+#define REPORTED  span_s(3)  /* a measured restart time has reached the leader after this long */
 #define OUTAGE    span_s(1)  /* longer delays are left to restart_cost.c */
 #define SAY_EVERY span_s(1)
 #define CALM      6         /* rounds without a change before `dead` may be lowered */
@@ -290,6 +291,18 @@ void pacing_begin(struct cluster *c)
         c->pacing.changed = c->now;
 }
 
+/* Returns whether a timeout that was raised for a slow group must not be lowered yet. No node reports the
+ * restart time of a group that is between two owners, and a new owner knows that time only after the start. */
+static bool awaits_restart_times(struct cluster *c)
+{
+        for (uint8_t g = 0; g < c->settings->group_count; g++) {
+                const struct assignment *a = assigned(c, g);
+                if (a && a->owner != NODE_NONE && hold_on(c, a->owner, g).state == HOLD_STARTING)
+                        c->pacing.changed = c->now;
+        }
+        return instant_before(c->now, instant_add(c->pacing.changed, REPORTED));
+}
+
 void pacing_govern(struct cluster *c)
 {
         struct pacing *g = &c->pacing;
@@ -310,6 +323,8 @@ void pacing_govern(struct cluster *c)
                 done && !p.worst.young &&
                 instant_reached(c->now, instant_add(g->changed, span_times(c->settings->pace_round, CALM)));
         struct restart_limit limit = cluster_restart_limit(c);
+        if (g->dead.us > span_max(PACE_MOST, limit.dead).us && awaits_restart_times(c))
+                return;
         span before = g->dead, dead = pace_choose(before, p.worst.needs, calm, span_max(p.least, limit.dead),
                                                   span_max(PACE_MOST, limit.dead), all_repeat(c));
         if (dead.us == before.us)
