@@ -199,7 +199,8 @@ def play(request):
     for program in ("systemctl", "nginx", "curl"):
         if not shutil.which(program):
             pytest.skip("there is no %s here" % program)
-    with Lab(networks=("eth0",), prefixes=("192.168.0",), keep=request.config.getoption("--keep")) as lab:
+    # On a busy disk, saving a vote can outlast the failure timeout, which changes the order of the events that the page shows.
+    with Lab(networks=("eth0",), prefixes=("192.168.0",), keep=request.config.getoption("--keep"), memory=True) as lab:
         made = Play(lab)
         try:
             for server in made.server.values():
