@@ -9,6 +9,7 @@
 #include "disturbance.h"
 #include "world_arbiter.h"
 
+#include <assert.h>
 #include <stdio.h>
 
 /* How long a switchover interrupts a group if the stop and the start take no time. */
@@ -170,6 +171,7 @@ static void run_trial(struct schedule *s)
         uint8_t groups = (uint8_t)(s->c.groups - s->c.everywhere);
         struct trial t = {.kind = world_random(w, DISTURBANCES), .length = random_length(w)};
 
+        assert(groups <= WORLD_GROUPS);
         for (uint8_t g = 0; g < groups; g++)
                 t.holder[g] = world_holder(w, g);
         /* The first nodes run the groups, and the next one is a standby. */
