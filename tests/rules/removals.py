@@ -54,7 +54,7 @@ REMOVALS = [
      "m->ballot.term != c->state.term || c->state.voted_for != NODE_NONE)", "m->ballot.term != c->state.term)", "two-ask-for-one-term"),
     ("votes near a leader", 1, E,
      "        return leads_with_lease(c) ||\n               (leader_is_near(c) && c->leader != candidate && !cannot_write(c, c->leader));",
-     "        return leads_with_lease(c);", "flapping-link-moves-are-bounded"),
+     "        return leads_with_lease(c);", "leader-unheard-for-a-moment"),
     ("silence at start is not waited for: no promise may stand", 1, "sim/world_machine.c",
      "m->ledger = (struct cluster_promise){.last_answer = machine_clock(w, m)};",
      "m->ledger = (struct cluster_promise){.last_answer = {0}};", "voter-reboots-and-votes-at-once"),
