@@ -292,7 +292,8 @@ void pacing_begin(struct cluster *c)
 }
 
 /* Returns whether a timeout that was raised for a slow group must not be lowered yet. No node reports the
- * restart time of a group that is between two owners, and a new owner knows that time only after the start. */
+ * restart time of a group that is between two owners, and a new owner knows that time only after the start.
+ * While a group is starting, this function restarts the waiting period by updating pacing.changed. */
 static bool awaits_restart_times(struct cluster *c)
 {
         for (uint8_t g = 0; g < c->settings->group_count; g++) {

@@ -225,7 +225,7 @@ struct takeover {
         struct gate *gate;                     /* The lease filter; NULL if it is off or unavailable. */
         struct gate_ahead *ahead;              /* The thread that attaches the filter through TCX, or NULL. */
         bool tcx_only;                         /* That thread attaches the filter to new interfaces. */
-        bool gate_in_use;                      /* The filter has been told to pass a virtual IP. */
+        bool gate_in_use;                      /* A leased virtual IP has been added to the filter. */
         unsigned beaten; /* An interface on which another program runs before the filter, or 0. */
         char beaten_text[GATE_AHEAD_TEXT];
         char *gate_exclude; /* Patterns of interface names, each ended by a NUL, then ""; may be NULL. */

@@ -123,7 +123,7 @@ static bool poll_action(struct job *j)
         return json && follow_action(j, json);
 }
 
-/* Returns true if the entry of a list is the one that is sought. */
+/* Returns true if this entry of a collection matches the search. */
 typedef bool match_fn(struct job *j, const json_t *entry);
 
 /* Searches all pages of a collection. Sets `*ret_entry` to a new reference, or to NULL if nothing matches. */
