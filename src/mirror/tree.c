@@ -352,7 +352,8 @@ static size_t write_extra(int fd, char *const *name, size_t count, uint8_t *to)
                 if (used + n + 2 > most)
                         break;
                 ssize_t size = fgetxattr(fd, name[i], to + used + n + 2, most - used - n - 2);
-                if (size == -1)
+                /* With a buffer size of 0, fgetxattr() returns the size of the value without copying it. */
+                if (size == -1 || (size_t)size > most - used - n - 2)
                         continue;
                 memcpy(to + used, name[i], n);
                 to[used + n] = (uint8_t)(size >> 8);

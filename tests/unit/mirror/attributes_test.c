@@ -7,6 +7,7 @@
 #include <pwd.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
@@ -144,11 +145,32 @@ static void an_overlong_path_is_named(void **state)
         assert_non_null(strstr(p.node[0].lead.look.left, "has a path of more than 4095 bytes"));
 }
 
+/* The first attribute leaves space for the name of the second and for 0 to 4 bytes of its 3-byte value. */
+static void an_attribute_that_does_not_fit_is_omitted(void **state)
+{
+        static const char value[ITEM_EXTRA];
+        const size_t header = sizeof("user.a") + 2;
+        int fd = memfd_create("attributes", MFD_CLOEXEC);
+
+        if (fsetxattr(fd, "user.b", value, 3, 0) == -1)
+                skip(); /* tmpfs has user attributes since Linux 6.6 */
+        for (size_t space = 0; space <= 4; space++) {
+                size_t first = ITEM_EXTRA - 2 * header - space, size;
+                uint8_t *extra;
+                assert_int_equal(fsetxattr(fd, "user.a", value, first, 0), 0);
+                assert_int_equal(tree_extra(fd, &extra, &size), 0);
+                assert_int_equal(size, header + first + (space >= 3 ? header + 3 : 0));
+                free(extra);
+        }
+        close(fd);
+}
+
 int main(int argc, char **argv)
 {
         const struct CMUnitTest tests[] = {
                 TEST(security_attributes_are_reported_or_replicated),
                 cmocka_unit_test(an_earlier_release_gets_no_security_attributes),
+                cmocka_unit_test(an_attribute_that_does_not_fit_is_omitted),
                 TEST(ids_are_translated_in_owners_and_acls),
                 TEST(an_immutable_file_does_not_stop_replication),
                 TEST(a_link_may_be_older_than_1970),
