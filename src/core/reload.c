@@ -428,14 +428,15 @@ static const char *replace(struct core *core, struct fresh *fresh, span confirm,
 /* Truncates a text that is too long for one response, and appends the number of omitted lines. */
 static void cut(char *text)
 {
-        char *end = strlen(text) > ANSWER_MAX ? memrchr(text, '\n', ANSWER_MAX) : NULL;
+        const size_t suffix_size = 64;
+        char *end = strlen(text) > ANSWER_MAX ? memrchr(text, '\n', ANSWER_MAX - suffix_size) : NULL;
         size_t more = 0;
 
         if (!end)
                 return;
         for (const char *c = end + 1; *c; c++)
                 more += *c == '\n';
-        snprintf(end + 1, 64, "and %zu more lines\n", more);
+        snprintf(end + 1, suffix_size, "and %zu more lines\n", more);
 }
 
 static void tell_log(int error, char *text)
