@@ -57,6 +57,9 @@ const char *group_state_name(enum group_state s)
 
 const char *order_error_text(enum order_error e)
 {
+        if ((size_t)e >= COUNT(order_errors))
+                return "the cluster leader refused the command for a reason that this release does not know; "
+                       "run the command on the leader";
         return order_errors[e];
 }
 

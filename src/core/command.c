@@ -414,7 +414,7 @@ static const char *order_text(const struct core *core, const struct request *c, 
 static enum api_error error_code(const struct request *c, enum order_error error)
 {
         switch (error) {
-        case ORDER_DONE: break;
+        case ORDER_DONE: return API_ERROR_NONE;
         case ORDER_NO_LEADER: return API_ERROR_NO_LEADER;
         case ORDER_UNKNOWN: return c->kind == REQUEST_UNLOCK ? API_ERROR_LOCK_NOT_HELD : API_ERROR_NOT_FOUND;
         case ORDER_NOT_POSSIBLE: return API_ERROR_NOT_ELIGIBLE;
@@ -427,7 +427,7 @@ static enum api_error error_code(const struct request *c, enum order_error error
         case ORDER_NO_DATA: return API_ERROR_NO_DATA;
         case ORDER_FREE: return API_ERROR_LOCK_NOT_HELD;
         }
-        return API_ERROR_NONE;
+        return API_ERROR_UPGRADE_REQUIRED; /* The leader runs a later release, which has more results. */
 }
 
 void core_order_done(struct core *core, const struct order_done *done)

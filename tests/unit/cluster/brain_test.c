@@ -594,6 +594,15 @@ static void a_core_goes_on_from_the_ledger_s_term_and_saves_it(void **state)
         bench_free(b);
 }
 
+static void a_command_result_of_a_later_release_has_a_text(void **state)
+{
+        for (int result = INT8_MIN; result <= INT8_MAX; result++) {
+                const char *text = order_error_text((enum order_error)result);
+                assert_int_equal(strstr(text, "this release does not know") != NULL,
+                                 result < ORDER_DONE || result > ORDER_FREE);
+        }
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -607,6 +616,7 @@ int main(void)
                 cmocka_unit_test(of_another_membership_nothing_counts),
                 cmocka_unit_test(a_vote_is_said_only_once_it_is_on_disk),
                 cmocka_unit_test(one_vote_a_term),
+                cmocka_unit_test(a_command_result_of_a_later_release_has_a_text),
                 cmocka_unit_test(a_leader_that_stepped_down_vouches_for_nothing),
                 cmocka_unit_test(only_answers_of_this_term_give_a_lease),
                 cmocka_unit_test(a_leader_s_lease_counts_from_what_was_answered),
