@@ -35,7 +35,7 @@ struct config_real {
         uint16_t port; /* 0 uses the virtual service's port. */
         enum forward forward;
         enum tunnel tunnel;
-        uint16_t tunnel_port; /* For GUE. */
+        int tunnel_port; /* For GUE. */
         enum tunnel_checksum checksum;
         int weight;
         int upper, lower;          /* Connection thresholds; 0 for no limit. */

@@ -113,7 +113,7 @@ static struct real_server real_of(const struct config_real *r, const struct virt
 
         if (r->forward == FORWARD_TUNNEL) {
                 real.tunnel = r->tunnel;
-                real.tunnel_port = r->tunnel_port;
+                real.tunnel_port = (uint16_t)r->tunnel_port;
                 real.checksum = r->checksum;
         }
         return real;
