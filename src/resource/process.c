@@ -432,8 +432,8 @@ static void seek_to_start(struct process *p)
         int error = seek(p);
 
         if (error)
-                resource_say(&p->r, RESOURCE_EV_START_FAILED,
-                             "cannot determine whether it is already running: %s", strerror(-error));
+                resource_say(&p->r, RESOURCE_EV_START_FAILED, "cannot search for the executable: %s",
+                             strerror(-error));
 }
 
 static bool was_just_found(const struct process *p)
