@@ -74,7 +74,7 @@ def test_a_cut_network_moves_nothing_and_a_dead_machine_is_taken_over(lab, guest
             return True
 
         wait_for(good, timeout, lambda: "%s; last seen: %s\n%s" % (
-            what, json.dumps(last, indent=1), daemons[by[0]].log()[-3000:]), 0.1)
+            what, json.dumps(last, indent=1), "\n".join(daemons[name].log()[-3000:] for name in by)), 0.1)
         return last[by[0]]
 
     def both_up(status):
