@@ -90,6 +90,8 @@ schedules = {
   'random-migration': ['--seeds', plain ? '1:300' : '1:20', '--migration', '--arbiter', 'all'],
   'random-detach': ['--seeds', plain ? '1:300' : '1:20', '--detach', '--arbiter', 'all'],
   'random-freeze': ['--seeds', plain ? '1:1000' : '1:20', '--freeze', '--arbiter', 'all'],
+  # A replica loses its data and joins again, while the primary never stops waiting for it (K1).
+  'rejoin': ['--seeds', '268889:268889', '--freeze', '--replicas', '--arbiter', 'all', '--nodes', '2:3'],
   'jitter': ['--seeds', plain ? '1:100' : '1:8', '--arbiter', 'all', '--nodes', '2:4', '--jitter'],
 }
 foreach name, arguments : schedules

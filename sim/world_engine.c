@@ -440,6 +440,9 @@ static void obey(struct world *w, const struct machine *m, struct engine *e)
                 return; /* the previous instructions stay in effect */
         if (e->obeys_lead && !e->told_lead)
                 e->busy = w->now + world_random(w, 30000);
+        /* Each attempt to join has its own position, even if the primary never stopped waiting (K1). */
+        for (uint64_t new = e->told.may_join & ~e->obeys.may_join; new; new &= new - 1)
+                e->began[__builtin_ctzll(new)] = e->data.place.at;
         e->obeys = e->told;
         e->obeys_lead = e->told_lead;
         e->obeys_epoch = e->told_epoch;

@@ -326,6 +326,9 @@ static void tell_leader(struct data *d, uint32_t confirm_threads)
                         d,
                         "a KILL statement caused %llu commits to complete without the replica's acknowledgment; a failover could lose these commits until the replica has received them",
                         (unsigned long long)(m->now.alone - m->alone));
+        /* A replica that joins again may have lost its data, so it must reach the present position (K1). */
+        m->waits &= ~(d->want.may_join & ~m->joining);
+        m->joining = d->want.may_join;
         if (waits != m->waits || waits == 0 || bypassed)
                 note_begin_of_waiting(m, waits);
         m->alone = m->now.alone;

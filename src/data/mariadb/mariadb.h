@@ -174,6 +174,7 @@ struct maria {
         uint64_t invited[DATA_NODES_MAX];
         /* The server's position when it began to wait for the replica in `waits`. */
         struct gtid_set waits_from;
+        uint64_t joining; /* want.may_join of the last look. */
         /* `confirmed`: count of acknowledged commits at the last look. `confirmed_at`: the last time at which
          * that count had grown or no commit was waiting. */
         uint64_t confirmed, confirmed_at;

@@ -189,6 +189,7 @@ struct pg {
         uint64_t asked;    /* The nodes of the last pg_wait_set(). */
         bool asked_any;    /* `asked` is valid. */
         uint64_t waits;    /* The nodes that commits are known to wait for. */
+        uint64_t joining;  /* want.may_join of the previous look. */
         char proven[4096]; /* The last list that every WAL sender is known to have read. */
         /* For each replica, the position at which commits began to wait for it. Once it has flushed that
          * position, it has every acknowledged commit. */

@@ -254,6 +254,9 @@ void pg_wait_look(struct data *d)
          * node. The senders may have read the new list before this session has. */
         if (pg->asked_any)
                 listed &= pg->asked;
+        /* A replica that joins again may have lost its data, so it must reach the present position (K1). */
+        pg->waits &= ~(d->want.may_join & ~pg->joining);
+        pg->joining = d->want.may_join;
         if (pg->defined && read && begin_to_wait(pg, listed & ~pg->waits))
                 pg->waits = listed;
         else
