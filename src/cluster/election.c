@@ -195,6 +195,10 @@ void election_heard(struct cluster *c, uint8_t from, const struct message *m)
                 c->leader = NODE_NONE;
                 c->campaign_due = instant_add(c->now, span_times(c->timing.stagger, c->settings->self));
         }
+        /* A pre-vote is repeated with each heartbeat. If it outlasted the return of the leader, the candidate
+         * could use it to depose that leader at any later time. */
+        if (c->peer[from].prevote_given && leader_forbids(c, from))
+                c->peer[from].prevote_given = false;
         if (m->ballot.kind == BALLOT_NONE)
                 return;
         if (m->ballot.reply)

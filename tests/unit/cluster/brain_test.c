@@ -603,6 +603,24 @@ static void a_command_result_of_a_later_release_has_a_text(void **state)
         }
 }
 
+static void a_prevote_is_withdrawn_when_the_leader_returns(void **state)
+{
+        struct bench *b = bench_new(3);
+
+        meet(b, BETA);
+        meet(b, GAMMA);
+        struct message *m = message_from(b, GAMMA);
+        m->ballot = (struct ballot){.kind = BALLOT_PREVOTE, .term = 2};
+        hear(b, m);
+        assert_true(say(b, GAMMA)->ballot.granted);
+
+        hear_grant(b, b->heard[BETA], span_ms(100), (struct version){0});
+        saved(b);
+        hear(b, message_from(b, GAMMA));
+        assert_false(say(b, GAMMA)->ballot.granted);
+        bench_free(b);
+}
+
 int main(void)
 {
         const struct CMUnitTest tests[] = {
@@ -630,6 +648,7 @@ int main(void)
                 cmocka_unit_test(in_a_long_silence_it_asks_so_late_that_the_answer_is_fresh),
                 cmocka_unit_test(it_asks_no_more_when_the_owner_is_heard_again),
                 cmocka_unit_test(a_core_goes_on_from_the_ledger_s_term_and_saves_it),
+                cmocka_unit_test(a_prevote_is_withdrawn_when_the_leader_returns),
                 cmocka_unit_test(a_node_alone_leads_and_runs_everything),
                 cmocka_unit_test(what_broke_and_runs_everywhere_is_stopped_beside_who_comes_after_it),
         };
