@@ -93,6 +93,8 @@ struct held {
         struct epoch epoch;
         struct epoch first_epoch; /* the epoch of the last start that was not a resumption */
         int64_t started;          /* true time of the last start that was not a resumption */
+        span warm_time;           /* how long the warm part of the next start has taken */
+        span start_time;          /* how long a waiting start takes once it can proceed */
         uint64_t job;             /* ID of the newest action; results of older ones are dropped */
         instant gate;             /* when the eBPF lease filter blocks the address, even if haven hangs */
 };

@@ -303,7 +303,10 @@ void machine_tell_fit(struct world *w, struct machine *m, uint8_t g)
         if (h->waiting && !m->unable[g]) {
                 h->waiting = false;
                 if (!engine_has(w, g))
-                        group_result(w, m, g, world_random_span(w, span_us(100), w->config.start_max),
+                        group_result(w, m, g,
+                                     w->config.freeze_timeout.us
+                                             ? h->start_time
+                                             : world_random_span(w, span_us(100), w->config.start_max),
                                      CLUSTER_EV_STARTED);
         }
         machine_step(w, m,
@@ -347,7 +350,11 @@ static void do_lock(struct world *w, struct machine *m, const struct cluster_act
 static void start_group(struct world *w, struct machine *m, const struct cluster_action *a)
 {
         struct held *h = &m->held[a->group];
-        span took = span_add(world_random_span(w, span_us(100), w->config.start_max), m->trouble.start_more);
+        /* Where outages are measured (schedule_bound.c), `start_max` covers the warm part too, as it does in a
+         * failover. */
+        span longest = span_sub(w->config.start_max, w->config.freeze_timeout.us ? h->warm_time : SPAN_ZERO);
+        span took = span_add(world_random_span(w, span_us(100), span_max(longest, span_us(100))),
+                             m->trouble.start_more);
         bool fails = world_chance(w, w->config.start_fails + m->trouble.start_fails);
 
         if (a->probe && w->probes_see && other_holds(w, m, a->group)) {
@@ -364,6 +371,7 @@ static void start_group(struct world *w, struct machine *m, const struct cluster
                 w->starts[a->group]++;
         w->started[a->group] = h->started = h->frozen ? h->started : w->now;
         took = h->frozen ? span_ms(1) : span_add(took, w->config.start_min);
+        h->start_time = took;
         h->frozen = h->stopping = false;
         h->starting = true;
         h->everywhere = machine_settings(w, m)->group[a->group].everywhere;
@@ -383,6 +391,7 @@ static void stop_group(struct world *w, struct machine *m, const struct cluster_
         if (guest_is(w, a->group))
                 guest_kill_agent(m);
         m->held[a->group].waiting = false;
+        m->held[a->group].warm_time = SPAN_ZERO;
         if (engine_has(w, a->group))
                 engine_leave(w, m, a->group);
         supervisor_watch(w, m);
@@ -431,8 +440,8 @@ static void do_action(struct world *w, struct machine *m, const struct cluster_a
         case ACTION_WARM:
                 if (m->backlog[a->group])
                         break;
-                group_result(w, m, a->group, world_random_span(w, SPAN_ZERO, w->config.start_max),
-                             CLUSTER_EV_WARMED);
+                h->warm_time = world_random_span(w, SPAN_ZERO, w->config.start_max);
+                group_result(w, m, a->group, h->warm_time, CLUSTER_EV_WARMED);
                 break;
         case ACTION_START: start_group(w, m, a); break;
         case ACTION_MIGRATE_PREPARE:
