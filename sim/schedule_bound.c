@@ -22,6 +22,7 @@ struct trial {
         span slow_stop; /* added to every stop */
         span began;
         span detection; /* as schedule_takeover_bound() */
+        span failback;  /* how long the leader wants a returning node to be stable */
         uint8_t holder[WORLD_GROUPS];
 };
 
@@ -77,13 +78,15 @@ static bool loses_carrier(const struct trial *t, uint8_t g)
         return (t->kind == DISTURB_CARRIER || t->kind == DISTURB_CABLES) && t->nodes >> t->holder[g] & 1;
 }
 
-/* Returns whether the frozen group may be stopped because of `freeze-timeout`. The node waits for the failback
- * for twice the failure timeout, and for at least a second. */
+/* Returns whether the frozen group may be stopped because of `freeze-timeout`. A paused node freezes the group
+ * only when it wakes up. A node that needs the paused node's vote is frozen during the pause. */
 static bool may_time_out(const struct schedule *s, const struct trial *t, uint8_t g)
 {
-        span waits = span_add(span_max(span_s(1), span_times(t->detection, 2)), start_time(s, g));
+        span waits = span_add(span_max(t->failback, span_times(t->detection, 2)), start_time(s, g));
+        bool lacks_vote = !(t->nodes >> t->holder[g] & 1) && !schedule_suffices(s, s->c.nodes - 1U);
+        span frozen = t->kind == DISTURB_PAUSE && !lacks_vote ? SPAN_ZERO : t->length;
 
-        return span_add(t->kind == DISTURB_PAUSE ? SPAN_ZERO : t->length, waits).us >= s->c.freeze_timeout.us;
+        return span_add(frozen, waits).us >= s->c.freeze_timeout.us;
 }
 
 /* Returns how many stops and starts of the group may add to the bound. */
@@ -104,7 +107,7 @@ static int extra_starts(const struct schedule *s, const struct trial *t, uint8_t
         if (!cancels && (has_failed_over(s, t, 0) || has_failed_over(s, t, g) || loses_carrier(t, g)))
                 return 1 + back;
         if (may_time_out(s, t, g))
-                return waits + 1 + (back && has_failed_over(s, t, g));
+                return waits + 1 + (back && (has_failed_over(s, t, g) || (with && has_failed_over(s, t, 0))));
         /* The failback restarts a process that has a fencing token. */
         return waits + (s->c.uses_epoch && back && was_taken_over(s, t, g));
 }
@@ -187,6 +190,7 @@ static void run_trial(struct schedule *s)
         world_settle(w, span_s(20));
         t.detection = span_max(t.detection, schedule_takeover_bound(s));
         wait_for_failback(s);
+        t.failback = cluster_timing(world_brain(w, 0)).failback_settle;
         set_slow_stop(s, SPAN_ZERO);
         /* A disturbance does not end by itself for a node that the fence arbiter powers off. */
         for (uint8_t g = 0; g < groups && world_fencings(w) == 0; g++)
