@@ -47,6 +47,7 @@ static const char help[] =
         "  --migration      like --data, and group0 is a guest that is migrated live\n"
         "  --maintenance    operators also put single groups and nodes in maintenance\n"
         "  --freeze         groups start slowly and can be frozen; short disturbances are frequent\n"
+        "  --bound          as --freeze, but only checks the cost of one disturbance, which is much faster\n"
         "  --detach         operators also detach nodes, and start havend there again\n"
         "  --quiet          nothing goes wrong, an hour of each seed: for measuring speed\n"
         "  --jitter         nothing goes wrong, but machines wake late, as measured ones do: what moves is "
@@ -232,29 +233,18 @@ static bool parse_arbiter(const char *text, struct schedule_options *s)
 static int parse(int argc, char **argv, struct options *o)
 {
         static const struct option longs[] = {
-                {"seeds", required_argument, NULL, 's'},
-                {"forever", no_argument, NULL, 'f'},
-                {"nodes", required_argument, NULL, 'n'},
-                {"arbiter", required_argument, NULL, 'a'},
-                {"data", no_argument, NULL, 'd'},
-                {"copies", no_argument, NULL, 'C'},
-                {"replicas", no_argument, NULL, 'P'},
-                {"dependents", no_argument, NULL, 'D'},
-                {"migration", no_argument, NULL, 'G'},
-                {"maintenance", no_argument, NULL, 'M'},
-                {"detach", no_argument, NULL, 'T'},
-                {"freeze", no_argument, NULL, 'Z'},
-                {"quiet", no_argument, NULL, 'q'},
-                {"jobs", required_argument, NULL, 'j'},
-                {"stop", no_argument, NULL, 'S'},
-                {"trace", no_argument, NULL, 't'},
-                {"scenario", required_argument, NULL, 'c'},
-                {"list", no_argument, NULL, 'l'},
-                {"every", required_argument, NULL, 'e'},
-                {"jitter", no_argument, NULL, 'J'},
-                {"fixed", no_argument, NULL, 'F'},
-                {"help", no_argument, NULL, 'h'},
-                {NULL, 0, NULL, 0},
+                {"seeds", required_argument, NULL, 's'}, {"forever", no_argument, NULL, 'f'},
+                {"nodes", required_argument, NULL, 'n'}, {"arbiter", required_argument, NULL, 'a'},
+                {"data", no_argument, NULL, 'd'},        {"copies", no_argument, NULL, 'C'},
+                {"replicas", no_argument, NULL, 'P'},    {"dependents", no_argument, NULL, 'D'},
+                {"migration", no_argument, NULL, 'G'},   {"maintenance", no_argument, NULL, 'M'},
+                {"detach", no_argument, NULL, 'T'},      {"freeze", no_argument, NULL, 'Z'},
+                {"bound", no_argument, NULL, 'B'},       {"quiet", no_argument, NULL, 'q'},
+                {"jobs", required_argument, NULL, 'j'},  {"stop", no_argument, NULL, 'S'},
+                {"trace", no_argument, NULL, 't'},       {"scenario", required_argument, NULL, 'c'},
+                {"list", no_argument, NULL, 'l'},        {"every", required_argument, NULL, 'e'},
+                {"jitter", no_argument, NULL, 'J'},      {"fixed", no_argument, NULL, 'F'},
+                {"help", no_argument, NULL, 'h'},        {NULL, 0, NULL, 0},
         };
         bool good = true, forever = false, seeds = false;
         int opt;
@@ -269,6 +259,7 @@ static int parse(int argc, char **argv, struct options *o)
                 case 'C': o->schedule.copies = true; break;
                 case 'G': o->schedule.migration = o->schedule.data = true; break;
                 case 'T': o->schedule.detach = true; break;
+                case 'B': o->schedule.freeze = o->schedule.bound_only = true; break;
                 case 'Z': o->schedule.freeze = true; break;
                 case 'M': o->schedule.maintenance = true; break;
                 case 'D': o->schedule.dependents = true; break;

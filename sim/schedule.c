@@ -641,7 +641,7 @@ struct schedule_result schedule_run(const struct schedule_options *o, uint64_t s
         } else if (o->jitter) {
                 world_run(s.w, span_s(2)); /* waits for failbacks */
                 schedule_jitter(&s, span_s(600));
-        } else {
+        } else if (!o->bound_only) {
                 if (s.c.pace.us)
                         world_run(s.w, span_s(5)); /* lets the tuning reach the shortest timeout */
                 trouble_begins(&s);

@@ -24,6 +24,7 @@ struct schedule_options {
         bool dependents;  /* include the settings `restart-with` or `instances` */
         bool migration;   /* group0 is migrated live frequently */
         bool detach;      /* operators detach nodes */
+        bool bound_only;  /* with `freeze`: the schedule ends after phase 0 */
         bool freeze;      /* groups are frozen when the lease ends, and short disturbances are frequent */
         bool maintenance; /* operators put single groups and nodes in maintenance */
         bool jitter;      /* no faults, but recorded scheduling delays (jitter.h) */
