@@ -94,6 +94,11 @@ schedules = {
   'rejoin': ['--seeds', '268889:268889', '--freeze', '--replicas', '--arbiter', 'all', '--nodes', '2:3'],
   'jitter': ['--seeds', plain ? '1:100' : '1:8', '--arbiter', 'all', '--nodes', '2:4', '--jitter'],
 }
+# Disturbances that rarely occur in random schedules, and that must not restart a group or outlast the bound.
+foreach name, seed : {'resume-short-lease': 188813, 'switchover-target-lost': 108046, 'canceled-provider': 94039,
+                      'listen-after-pause': 162943, 'listen-as-leader': 105127, 'frozen-after-split': 153750}
+  schedules += {name: ['--seeds', '@0@:@0@'.format(seed), '--bound', '--arbiter', 'all', '--nodes', '2:3']}
+endforeach
 foreach name, arguments : schedules
   test('sim-' + name, haven_sim, args: [arguments, '--jobs', '2'], suite: 'sim', timeout: 1800, env: calm)
 endforeach

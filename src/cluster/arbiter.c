@@ -99,16 +99,30 @@ void arbiter_rests(struct cluster *c, instant asked)
         c->arbiter_due = instant_max(c->arbiter_due, instant_add(asked, c->timing.apart));
 }
 
+void arbiter_listen(struct cluster *c)
+{
+        if (arbiter_kind(c) != CLUSTER_ARBITER_WEAK || !freeze_is_supported(c))
+                return;
+        c->listen_until = instant_add(c->now, c->timing.election);
+        c->campaign_end = instant_max(c->campaign_end, instant_add(c->listen_until, c->timing.apart));
+}
+
+bool arbiter_may_be_split(const struct cluster *c)
+{
+        for (uint8_t i = 0; arbiter_kind(c) == CLUSTER_ARBITER_WEAK && i < c->settings->node_count; i++)
+                if (is_voter(c, i) && !peer_present(c, i))
+                        return true;
+        return false;
+}
+
 /* A node whose network has just returned can reach its ping targets before the next heartbeat of its peer
  * arrives. An election at that moment would depose a working leader, so the node listens first (rule 47). */
 static void listen_after_isolation(struct cluster *c)
 {
         bool heard_since = weak_age(c).us < span_between(c->arbiter_denied, c->now).us;
 
-        if (!c->arbiter_refused || heard_since || cluster_has_lease(c, c->now) || !freeze_is_supported(c))
-                return;
-        c->listen_until = instant_add(c->now, c->timing.election);
-        c->campaign_end = instant_max(c->campaign_end, instant_add(c->listen_until, c->timing.apart));
+        if (c->arbiter_refused && !heard_since && !cluster_has_lease(c, c->now))
+                arbiter_listen(c);
 }
 
 void arbiter_answered(struct cluster *c, const struct cluster_event *event)

@@ -203,7 +203,7 @@ struct cluster {
         instant arbiter_due;
         instant arbiter_granted; /* weak arbiter: send time of the last granted request; LONG_AGO: none */
         instant arbiter_denied;  /* weak arbiter: time of the last refusal */
-        instant listen_until;    /* weak arbiter: its vote does not count in an election before this time */
+        instant listen_until;    /* weak arbiter: the end of the wait that arbiter_listen() begins */
         bool arbiter_refused;
         span arbiter_age; /* weak arbiter: time since another node may last have been leader (rule 1) */
         struct {          /* state of a strong arbiter */
@@ -373,6 +373,10 @@ void arbiter_watch(struct cluster *c);
 void arbiter_answered(struct cluster *c, const struct cluster_event *event);
 /* Postpones the next request to the arbiter, which has just granted a renewal that was sent at `asked`. */
 void arbiter_rests(struct cluster *c, instant asked);
+/* Makes this node wait for the heartbeats of its peers before it relies on a weak arbiter (rule 47). */
+void arbiter_listen(struct cluster *c);
+/* Returns whether another node may be running groups with the vote of its own weak arbiter. */
+bool arbiter_may_be_split(const struct cluster *c);
 /* Returns whether a weak arbiter's vote counts in `set` now. It replaces only voters that have been silent
  * for `silence`. If `votes` is set (for elections and commits), it also replaces voters that cannot write. */
 bool arbiter_stands_in(const struct cluster *c, uint64_t set, span silence, bool votes);

@@ -380,6 +380,7 @@ static void notice_pause(struct cluster *c)
                                 instant_min(c->now, instant_add(c->peer[i].silent_from, missed));
         if (gap.us <= c->timing.dead.us)
                 return;
+        arbiter_listen(c);
         note(c, NOTE_PAUSED, CODE_NODE_PAUSED, node_name(c, c->settings->self),
              "haven did not run on this node for %s, probably because the machine was paused or overloaded. That is longer than the failure timeout, so other nodes might have taken over, and this node stops or freezes its groups",
              duration_readable(gap, text));

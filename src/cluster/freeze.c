@@ -199,8 +199,10 @@ static bool needed_group_stops(const struct cluster *c, uint8_t g)
         for (uint64_t left = c->settings->group[g].with | c->settings->group[g].after; left;
              left &= left - 1) {
                 uint8_t other = (uint8_t)__builtin_ctzll(left);
-                enum hold_state hold = c->tenure[other].hold;
-                if ((hold == HOLD_STOPPING || hold == HOLD_STUCK) && !is_parked(c, other))
+                const struct tenure *t = &c->tenure[other];
+                /* The frozen group has never used a group whose start on this node is being canceled. */
+                bool canceled = !epoch_none(t->epoch) && epoch_equal(t->freezing.unserved, t->epoch);
+                if ((t->hold == HOLD_STOPPING || t->hold == HOLD_STUCK) && !is_parked(c, other) && !canceled)
                         return true;
         }
         return false;
@@ -221,10 +223,18 @@ const char *freeze_end_reason(struct cluster *c, uint8_t g)
         return restart_with_frozen_reason(c, g);
 }
 
+/* Returns whether this node has led one side of a partition, and still assigns the group to itself. The other
+ * side then stops the group (rule 25), so stopping it here too would leave no node to serve it. */
+static bool keeps_after_split(const struct cluster *c, uint8_t g, const struct assignment *a)
+{
+        return arbiter_kind(c) == CLUSTER_ARBITER_WEAK && c->role == ROLE_LEADER && a &&
+               is_self(c, a->owner) && a->from == NODE_NONE && !c->settings->group[g].mirrors;
+}
+
 /* Returns why the frozen group cannot be resumed under its epoch, or NULL. */
 static const char *epoch_end_reason(const struct cluster *c, uint8_t g, const struct assignment *a)
 {
-        if (is_taken_over(c, g))
+        if (is_taken_over(c, g) && !keeps_after_split(c, g, a))
                 return "another node has taken over the group";
         if (!a || !may_get_back(c, g, a))
                 return "the group is no longer assigned to this node";
@@ -252,8 +262,20 @@ static bool is_ready(const struct cluster *c, uint8_t g, const struct assignment
 {
         bool successor_stops = a && freeze_is_handback(a) && peer_holds(c, a->from, g, a->from_epoch) &&
                                hold_on(c, a->from, g).freeze == FREEZE_YIELDED;
+        /* A group cannot be frozen while it is resuming, so a lease that is about to end would cause a restart. */
+        instant resumed = instant_add(c->now, span_us(c->timing.lease.us / 8));
 
-        return cluster_has_lease(c, c->now) && !c->tenure[g].unable && !successor_stops && !waits_for(c, g);
+        return cluster_has_lease(c, resumed) && !c->tenure[g].unable && !successor_stops && !waits_for(c, g);
+}
+
+/* Returns whether all other voters have saved this leader's newest version, so that none of them leads. */
+static bool all_voters_follow(const struct cluster *c)
+{
+        for (uint8_t i = 0; i < c->settings->node_count; i++)
+                if (is_voter(c, i) && !is_self(c, i) &&
+                    !(peer_present(c, i) && version_equal(c->peer[i].is.newest, c->state.document.version)))
+                        return false;
+        return true;
 }
 
 /* Returns whether the replicated state allows this node to resume the group (rule 41). */
@@ -263,18 +285,10 @@ static bool may_resume(const struct cluster *c, const struct assignment *a)
          * been taken from this node since, and a later leader may not know that it was given back. */
         if (!version_equal(c->committed.version, c->state.document.version))
                 return false;
-        if (c->role == ROLE_LEADER && c->alone_elected && instant_before(c->now, c->take_after))
+        if (c->role == ROLE_LEADER && c->alone_elected && instant_before(c->now, c->take_after) &&
+            !all_voters_follow(c))
                 return false;
         return is_self(c, a->owner) && a->from == NODE_NONE;
-}
-
-/* Returns whether another node may have started the group with the vote of its own weak arbiter. */
-static bool may_be_split(const struct cluster *c)
-{
-        for (uint8_t i = 0; arbiter_kind(c) == CLUSTER_ARBITER_WEAK && i < c->settings->node_count; i++)
-                if (is_voter(c, i) && !peer_present(c, i))
-                        return true;
-        return false;
 }
 
 void freeze_settle(struct cluster *c, uint8_t g, const struct assignment *a)
@@ -293,5 +307,5 @@ void freeze_settle(struct cluster *c, uint8_t g, const struct assignment *a)
         t->freezing.resumed = c->now;
         t->freezing.phase = FREEZE_NONE;
         t->freezing.resuming = c->changed = true;
-        act(c, ACTION_START, g, t->epoch, may_be_split(c));
+        act(c, ACTION_START, g, t->epoch, arbiter_may_be_split(c));
 }

@@ -283,7 +283,7 @@ static bool turn_back(struct cluster *c, uint8_t g, uint8_t to)
 
         if (a->from == NODE_NONE || a->from != to || !peer_holds(c, to, g, a->from_epoch))
                 return false;
-        const char *target = node_name(c, a->owner);
+        const char *target = a->owner == NODE_NONE ? "the target node" : node_name(c, a->owner);
         a->owner = to;
         a->owner_boot = boot_of(c, to);
         a->epoch = a->from_epoch;
@@ -557,8 +557,12 @@ static void place_group(struct cluster *c, const struct placement_query *q, uint
                 to = NODE_NONE;
         if (idle) {
                 /* A node that is still freezing the group may be about to get its epoch back. */
-                if (to != NODE_NONE && hold_on(c, to, g).freeze != FREEZE_PENDING &&
-                    !wait_for_preferred(c, q, p))
+                if (to == NODE_NONE || hold_on(c, to, g).freeze == FREEZE_PENDING ||
+                    wait_for_preferred(c, q, p))
+                        return;
+                /* If no node was ready, the source of a failed switchover may still be running the group. */
+                bool waited = c->care[p->lead].able_since.us != INSTANT_LONG_AGO.us;
+                if (!waited || !freeze_is_supported(c) || !turn_back(c, g, to))
                         give(c, g, to, p->why);
         } else if (!peer_present(c, a->owner) && !released) {
                 if (p->why != PLACEMENT_WANTED && failover_is_delayed(c, g, a->owner))
@@ -685,7 +689,8 @@ void govern(struct cluster *c)
          * to this node. */
         if (c->alone_elected && instant_before(c->now, c->take_after))
                 return;
-        if (!c->state.document.maintenance)
+        bool listens = instant_before(c->now, c->listen_until) && arbiter_may_be_split(c); /* rule 47 */
+        if (!c->state.document.maintenance && !listens)
                 govern_groups(c);
         locks_govern(c); /* Locks are also granted during maintenance, because programs keep running. */
         if (!c->edited)

@@ -57,7 +57,8 @@ bool park_is_useful(const struct cluster *c, uint8_t g)
                 return false;
         if (p.why == PLACEMENT_FAILBACK)
                 return lead->failback_after.us < c->settings->group[g].freeze_timeout.us;
-        return lead->failback != FAILBACK_NEVER || p.unit != 1ULL << g;
+        const struct assignment *a = assigned(c, g);
+        return lead->failback != FAILBACK_NEVER || p.unit != 1ULL << g || (a && is_self(c, a->owner));
 }
 
 void park_begin(struct cluster *c, uint8_t g)

@@ -378,7 +378,8 @@ static void settle_held(struct cluster *c, uint8_t g, const struct assignment *a
                         c, g,
                         "havend is shutting down, which stops this node's groups even in maintenance mode");
         else if (!may_hold(c, g))
-                tenure_stop(c, g, "the group is no longer assigned to this node");
+                stop(c, g, "the group is no longer assigned to this node")->early =
+                        a && freeze_releases_early(c, g, a);
         else if (claim.from && version_equal(c->committed.version, c->state.document.version) &&
                  (t->hold == HOLD_FAILED || (taker_is_ready(c, a, g) && !tenure_dependents_go_too(c, g) &&
                                              !migration_keeps_source(c, g))))

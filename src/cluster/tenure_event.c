@@ -56,6 +56,8 @@ static void on_fit(struct cluster *c, uint8_t g, const struct cluster_event *eve
         t->files = unfit && event->files;
         if (t->unfit == unfit && t->unable == unable)
                 return;
+        if (t->unable && !unable && t->freezing.phase != FREEZE_NONE)
+                arbiter_listen(c);
         t->unfit = unfit;
         t->unable = unable;
         c->changed = true;

@@ -461,7 +461,7 @@ REMOVALS = [
     ("freeze: a frozen primary drops its replicas", 40, K,
      "if (c->tenure[g].freezing.phase != FREEZE_NONE) {", "if (false) {", "freeze-keeps-replicas"),
     ("freeze: a group resumes without a lease", 41, "src/cluster/freeze.c",
-     "return cluster_has_lease(c, c->now) && ", "return ", "freeze-timeout"),
+     "return cluster_has_lease(c, resumed) && ", "return ", "freeze-timeout"),
     ("freeze: a group resumes on a node that is not the owner", 41, "src/cluster/freeze.c",
      "        return is_self(c, a->owner) && a->from == NODE_NONE;", "        return true;", "freeze-three-nodes"),
     ("freeze: a group is handed back from any later epoch", 42, "src/cluster/freeze_govern.c",
