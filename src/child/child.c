@@ -1,7 +1,8 @@
-/* Tracks a child process in the libuv event loop, from its asynchronous creation (birth.h) to its exit. */
+/* Tracks a child process in the libuv event loop, from its creation (birth.h, contained.h) to its exit. */
 #include "child/child.h"
 
 #include "child/birth.h"
+#include "child/contained.h"
 #include "child/ordinary.h"
 
 #include <errno.h>
@@ -15,11 +16,15 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#ifndef P_PIDFD
+#define P_PIDFD 3 /* See waitid(2); available since Linux 5.4. */
+#endif
+
 #define ERROR_SHIFT 16 /* The errno of a failed start is stored above the bits of the wait status. */
 
 struct child {
-        struct birth *birth;
-        pid_t pid; /* 0 until the process exists. */
+        struct birth *birth; /* NULL for a contained or adopted process, which does not use `born`. */
+        pid_t pid;           /* 0 until the process exists. */
         int pidfd;
         uv_poll_t born, exited;
         uv_timer_t grace;
@@ -49,22 +54,6 @@ static char **make_environment(const struct child_setup *setup)
         return environment;
 }
 
-static int begin(const struct child_setup *setup, struct birth **ret_birth)
-{
-        int nothing = setup->stdin_fd == -1 ? open("/dev/null", O_RDONLY | O_CLOEXEC) : -1;
-        int output = setup->output_fd > 0 ? setup->output_fd : STDERR_FILENO;
-        const int fd[] = {setup->stdin_fd == -1 ? nothing : setup->stdin_fd, output, output, setup->extra_fd};
-        char **environment = make_environment(setup);
-        int error = environment ? birth_begin(setup->argv, environment, fd, setup->extra_fd == -1 ? 3 : 4,
-                                              ret_birth)
-                                : -ENOMEM;
-
-        free(environment);
-        if (nothing != -1)
-                close(nothing);
-        return error;
-}
-
 /* Resets the OOM score adjustment that the child has inherited. The parent does this on the child's behalf.
  * Errors are ignored, because an unprivileged haven-core has no OOM protection to pass on. */
 static void make_ordinary(pid_t pid)
@@ -89,13 +78,14 @@ static void on_handle_closed(uv_handle_t *handle)
                 return;
         if (child->pidfd != -1)
                 close(child->pidfd);
-        birth_forget(child->birth);
+        if (child->birth)
+                birth_forget(child->birth);
         free(child);
 }
 
 static void child_close(struct child *child)
 {
-        if (!uv_is_closing((uv_handle_t *)&child->born))
+        if (child->birth && !uv_is_closing((uv_handle_t *)&child->born))
                 uv_close((uv_handle_t *)&child->born, on_handle_closed);
         if (child->pidfd != -1)
                 uv_close((uv_handle_t *)&child->exited, on_handle_closed);
@@ -112,14 +102,20 @@ static void end(struct child *child, int status)
 static void on_exited(uv_poll_t *handle, int status, int events)
 {
         struct child *child = handle->data;
-        int wait_status = 0;
-        pid_t r = waitpid(child->pid, &wait_status, WNOHANG);
+        siginfo_t info = {0};
+        int wait_status;
+        /* The PID of an adopted process can have been reused, so only its pidfd identifies it. */
+        int r = child->birth ? waitid(P_PID, (id_t)child->pid, &info, WEXITED | WNOHANG)
+                             : waitid((idtype_t)P_PIDFD, (id_t)child->pidfd, &info, WEXITED | WNOHANG);
 
-        if (r == 0)
+        if (r == -1)
+                /* The process was adopted, or other code has reaped it. */
+                wait_status = child->birth ? 0 : CHILD_STATUS_UNKNOWN;
+        else if (info.si_pid == 0)
                 return;
-        if (r == -1) /* Other code has reaped the child, so its exit status is unknown. */
-                wait_status = 0;
-        end(child, wait_status | birth_error(child->birth) << ERROR_SHIFT);
+        else
+                wait_status = info.si_code == CLD_EXITED ? W_EXITCODE(info.si_status, 0) : info.si_status;
+        end(child, child->birth ? wait_status | birth_error(child->birth) << ERROR_SHIFT : wait_status);
 }
 
 static void on_grace_over(uv_timer_t *timer)
@@ -127,18 +123,16 @@ static void on_grace_over(uv_timer_t *timer)
         child_signal(timer->data, SIGKILL);
 }
 
-static int watch(struct child *child)
+/* Polls `pidfd` for the exit of the process. Takes ownership of the descriptor, even on failure. */
+static int watch(struct child *child, int pidfd)
 {
-        child->pidfd = (int)syscall(SYS_pidfd_open, child->pid, 0);
-        if (child->pidfd == -1)
-                return -errno;
-        fcntl(child->pidfd, F_SETFD, FD_CLOEXEC);
-        int error = uv_poll_init(child->born.loop, &child->exited, child->pidfd);
+        int error = uv_poll_init(child->grace.loop, &child->exited, pidfd);
+
         if (error) {
-                close(child->pidfd);
-                child->pidfd = -1;
+                close(pidfd);
                 return error;
         }
+        child->pidfd = pidfd;
         child->handles++;
         child->exited.data = child;
         return uv_poll_start(&child->exited, UV_READABLE, on_exited);
@@ -160,7 +154,8 @@ static void on_born(uv_poll_t *handle, int status, int events)
                         child_close(child);
                         return;
                 }
-                error = watch(child);
+                int pidfd = (int)syscall(SYS_pidfd_open, pid, 0); /* Always close-on-exec. */
+                error = pidfd == -1 ? -errno : watch(child, pidfd);
         }
         if (!error)
                 return;
@@ -171,30 +166,97 @@ static void on_born(uv_poll_t *handle, int status, int events)
         end(child, W_EXITCODE(ORDINARY_NOT_RUN, 0) | -error << ERROR_SHIFT);
 }
 
+static struct child *child_new(uv_loop_t *loop, child_exit_fn *on_exit, void *user)
+{
+        struct child *child = malloc(sizeof(*child));
+
+        if (child == NULL)
+                return NULL;
+        *child = (struct child){.pidfd = -1, .handles = 1, .on_exit = on_exit, .user = user};
+        uv_timer_init(loop, &child->grace);
+        child->grace.data = child;
+        return child;
+}
+
+static int spawn_in_thread(struct child *child, const struct child_setup *setup, const int *fd, size_t count)
+{
+        char **environment = make_environment(setup);
+        struct birth *birth = NULL;
+        int error = environment ? birth_begin(setup->argv, environment, fd, count, &birth) : -ENOMEM;
+
+        free(environment);
+        if (error)
+                return error;
+        error = uv_poll_init(setup->loop, &child->born, birth_event(birth));
+        if (error) { /* This is very unlikely, because the descriptor is new. */
+                birth_forget(birth);
+                return error;
+        }
+        child->birth = birth;
+        child->handles++;
+        child->born.data = child;
+        uv_poll_start(&child->born, UV_READABLE, on_born);
+        return 0;
+}
+
+static int spawn_contained(struct child *child, const struct child_setup *setup, const int *fd, size_t count)
+{
+        int pidfd, error = contained_spawn(setup, fd, count, &child->pid, &pidfd);
+
+        if (error || watch(child, pidfd) == 0)
+                return error;
+        child_signal(child, SIGKILL); /* The exit of the process cannot be monitored. */
+        return -ENOMEM;
+}
+
+static int spawn(struct child *child, const struct child_setup *setup)
+{
+        int null = -1, output = setup->output_fd > 0 ? setup->output_fd : STDERR_FILENO;
+        size_t count = setup->second_extra_fd > 0 ? 5 : setup->extra_fd != -1 ? 4 : 3;
+
+        if (setup->stdin_fd == -1 || setup->discard_stdout) {
+                null = open("/dev/null", (setup->discard_stdout ? O_RDWR : O_RDONLY) | O_CLOEXEC);
+                if (null == -1)
+                        return -errno;
+        }
+        const int fd[] = {setup->stdin_fd == -1 ? null : setup->stdin_fd,
+                          setup->discard_stdout ? null : output, output, setup->extra_fd,
+                          setup->second_extra_fd};
+        int error = setup->containment ? spawn_contained(child, setup, fd, count)
+                                       : spawn_in_thread(child, setup, fd, count);
+        if (null != -1)
+                close(null);
+        return error;
+}
+
 int child_start(const struct child_setup *setup, struct child **ret_child)
 {
-        struct child *child = calloc(1, sizeof(*child));
-        int error;
+        struct child *child = child_new(setup->loop, setup->on_exit, setup->user);
 
         if (child == NULL)
                 return -ENOMEM;
-        child->pidfd = -1;
-        error = begin(setup, &child->birth);
-        if (!error) {
-                error = uv_poll_init(setup->loop, &child->born, birth_event(child->birth));
-                if (error) /* This is very unlikely, because the descriptor is new. */
-                        birth_forget(child->birth);
+        int error = spawn(child, setup);
+        if (error)
+                child_close(child);
+        else
+                *ret_child = child;
+        return error;
+}
+
+int child_adopt(uv_loop_t *loop, pid_t pid, int pidfd, child_exit_fn *on_exit, void *user,
+                struct child **ret_child)
+{
+        struct child *child = child_new(loop, on_exit, user);
+
+        if (child == NULL) {
+                close(pidfd);
+                return -ENOMEM;
         }
-        if (error) {
-                free(child);
-                return error;
+        child->pid = pid;
+        if (watch(child, pidfd) != 0) {
+                child_close(child);
+                return -ENOMEM;
         }
-        uv_timer_init(setup->loop, &child->grace);
-        child->born.data = child->grace.data = child;
-        child->handles = 2;
-        child->on_exit = setup->on_exit;
-        child->user = setup->user;
-        uv_poll_start(&child->born, UV_READABLE, on_born);
         *ret_child = child;
         return 0;
 }
@@ -210,6 +272,15 @@ void child_signal(struct child *child, int signal)
          * cannot have been reused. */
         if (kill(-child->pid, signal) == -1)
                 (void)kill(child->pid, signal);
+}
+
+int child_signal_process(struct child *child, int signal)
+{
+        if (child->pid == 0) {
+                child->signal = signal;
+                return 0;
+        }
+        return syscall(SYS_pidfd_send_signal, child->pidfd, signal, NULL, 0) == -1 ? -errno : 0;
 }
 
 void child_forget(struct child *child, uint64_t grace_ms)
@@ -244,6 +315,22 @@ const char *child_status_format(int status, char text[static CHILD_STATUS_TEXT])
                          strsignal(WTERMSIG(status)));
         else
                 snprintf(text, CHILD_STATUS_TEXT, "exit status %d", WEXITSTATUS(status));
+        return text;
+}
+
+const char *child_status_phrase(int status, char text[static CHILD_STATUS_TEXT])
+{
+        int signal_number = 0;
+
+        if (WIFSIGNALED(status))
+                signal_number = WTERMSIG(status);
+        else if (WEXITSTATUS(status) > 128 && sigabbrev_np(WEXITSTATUS(status) - 128))
+                signal_number = WEXITSTATUS(status) - 128;
+        if (signal_number)
+                snprintf(text, CHILD_STATUS_TEXT, "was killed by SIG%s (%d)", sigabbrev_np(signal_number),
+                         signal_number);
+        else
+                snprintf(text, CHILD_STATUS_TEXT, "exited with status %d", WEXITSTATUS(status));
         return text;
 }
 

@@ -4,8 +4,8 @@
 
 #include "base/redact.h"
 #include "base/text.h"
+#include "child/child.h"
 #include "resource/handle.h"
-#include "resource/spawn.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -14,7 +14,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #define OUTPUT_SIZE 8192
@@ -24,10 +23,8 @@
 enum ending { RUNNING, TERMINATED, KILLED };
 
 struct action {
-        pid_t pid;
-        int pidfd;
+        struct child *child; /* NULL once the command has exited. */
         int pipe;
-        struct loop_watch *ended;
         struct loop_watch *readable;
         struct loop_timer *timer;
         enum ending ending;
@@ -94,7 +91,7 @@ static void shown_output(const struct action *a, char text[static SHOWN + 1])
 
 static void finish(struct action *a, int status)
 {
-        char shown[SHOWN + 1], how[SPAWN_STATUS_TEXT], text[ACTION_TEXT];
+        char shown[SHOWN + 1], how[CHILD_STATUS_TEXT], text[ACTION_TEXT];
         struct action_result result = {
                 .status = status, .timed_out = a->timed_out, .cut_short = a->cut_short, .output = a->output};
 
@@ -106,32 +103,26 @@ static void finish(struct action *a, int status)
         else if (a->timed_out)
                 text_copy(how, sizeof(how), "timed out");
         else
-                spawn_status_format(status, how);
+                child_status_phrase(status, how);
         text_format(text, sizeof(text), "%s%s%s", how, shown[0] ? ": " : "", shown);
         result.text = text;
         a->on_done(a->user, &result);
         action_free(a);
 }
 
-static void on_ended(void *user, int events)
+static void on_ended(void *user, int status)
 {
         struct action *a = user;
-        int status;
-        int error = spawn_collect(a->pidfd, &status);
 
-        (void)events;
-        if (error == -EAGAIN)
-                return;
-        finish(a, error ? -1 : status);
+        a->child = NULL;
+        finish(a, status == CHILD_STATUS_UNKNOWN ? -1 : status);
 }
 
 /* Signals the command's process group, to reach the children of a shell as well. */
 static void signal_all(const struct action *a, int signal_number)
 {
-        if (kill(-a->pid, signal_number) == -1)
-                /* The process group does not exist if the child has not called setsid() yet, so signal only
-                 * the child. */
-                kill(a->pid, signal_number);
+        if (a->child)
+                child_signal(a->child, signal_number);
 }
 
 static void go_on_ending(struct action *a)
@@ -163,32 +154,28 @@ static void on_time(void *user)
 
 static int start(struct action *a, uv_loop_t *loop, const struct action_want *want)
 {
-        int pipes[2], error;
-        int null = open("/dev/null", O_RDONLY | O_CLOEXEC);
+        int pipes[2];
 
-        if (null == -1)
+        if (pipe2(pipes, O_CLOEXEC) == -1)
                 return -errno;
-        if (pipe2(pipes, O_CLOEXEC) == -1) {
-                error = -errno;
-                close(null);
-                return error;
-        }
         a->pipe = pipes[0];
         fcntl(a->pipe, F_SETFL, O_NONBLOCK);
-        struct spawn_want program = {.argv = want->argv,
-                                     .env = want->env,
-                                     .cgroup = want->cgroup,
-                                     .fd = (int[]){null, pipes[1], pipes[1]},
-                                     .fd_count = 3};
-        error = spawn_program(&program, &a->pid, &a->pidfd);
-        close(null);
+        const struct child_setup setup = {.loop = loop,
+                                          .argv = want->argv,
+                                          .environment = want->env,
+                                          .stdin_fd = -1,
+                                          .output_fd = pipes[1],
+                                          .extra_fd = -1,
+                                          .containment = &(struct child_containment){.cgroup = want->cgroup},
+                                          .on_exit = on_ended,
+                                          .user = a};
+        int error = child_start(&setup, &a->child);
         close(pipes[1]);
         if (error)
                 return error;
         a->timer = loop_timer_new(loop, on_time, a);
-        a->ended = loop_watch_new(loop, a->pidfd, UV_READABLE, on_ended, a);
         a->readable = loop_watch_new(loop, a->pipe, UV_READABLE, on_readable, a);
-        if (a->timer && a->ended && a->readable)
+        if (a->timer && a->readable)
                 return 0;
         signal_all(a, SIGKILL);
         return -ENOMEM;
@@ -202,7 +189,7 @@ int action_run(uv_loop_t *loop, const struct action_want *want, action_done_fn *
 
         if (!a)
                 return -ENOMEM;
-        a->pidfd = a->pipe = -1;
+        a->pipe = -1;
         a->on_done = on_done;
         a->user = user;
         error = start(a, loop, want);
@@ -241,11 +228,10 @@ void action_free(struct action *a)
         if (!a)
                 return;
         loop_watch_free(a->readable);
-        loop_watch_free(a->ended);
         loop_timer_free(a->timer);
         if (a->pipe != -1)
                 close(a->pipe);
-        if (a->pidfd != -1)
-                close(a->pidfd);
+        if (a->child)
+                child_release(a->child);
         free(a);
 }

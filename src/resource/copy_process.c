@@ -3,22 +3,16 @@
 
 #include "base/log.h"
 #include "base/text.h"
-#include "resource/spawn.h"
+#include "child/environment.h"
+#include "child/supervised.h"
 
-#include <errno.h>
-#include <fcntl.h>
-#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
-#include <unistd.h>
 
-#define PAUSE_FIRST span_ms(100) /* The first delay before haven-data is restarted. */
-#define PAUSE_MOST  span_s(10)   /* The delay doubles each time, up to this limit. */
-#define LIVES_WELL  span_s(30)   /* The delay is reset after haven-data has run this long. */
+#define BACKOFF                                                                                              \
+        ((struct supervised_backoff){.first = span_ms(100), .max = span_s(10), .reset_after = span_s(30)})
 /* How long haven-data may take to exit after its socket has been closed, before it is killed. haven-data
  * might be waiting for a disk. */
 #define EXIT_PATIENCE span_s(5)
@@ -37,12 +31,8 @@ struct copy_process {
         const struct copy_process_events *events;
         void *user;
 
-        int pidfd; /* -1 if haven-data is not running. */
-        int socket;
-        struct loop_watch *ended, *readable;
-        instant began;
-        span pause;
-        struct loop_timer *timer; /* The restart delay, or the timeout of an exit or server shutdown. */
+        struct supervised helper; /* haven-data. */
+        struct loop_timer *timer; /* The first start, or the timeout of an exit or server shutdown. */
 
         bool leaves; /* The socket is closed; a new haven-data starts once the old one has exited. */
         /* The server is being shut down, because its data directory changes or because copy_process_end() was
@@ -54,22 +44,13 @@ struct copy_process {
         struct copy_process *other; /* The next entry in world->ending. */
 };
 
-static void launch(struct copy_process *p);
-
-static void close_socket(struct copy_process *p)
-{
-        loop_watch_free(p->readable);
-        p->readable = NULL;
-        if (p->socket != -1)
-                close(p->socket);
-        p->socket = -1;
-        p->report = (struct data_report){0};
-}
+static void launch(void *user);
 
 /* Asks haven-data to exit by closing its socket. */
 static void let_go(struct copy_process *p)
 {
-        close_socket(p);
+        supervised_disconnect(&p->helper);
+        p->report = (struct data_report){0};
         p->leaves = true;
         loop_timer_set(p->timer, EXIT_PATIENCE);
 }
@@ -99,9 +80,8 @@ static void finish(struct copy_process *p)
 
 static void send_text(struct copy_process *p, const char *text, size_t n)
 {
-        p->unsent = n == 0 || send(p->socket, text, n, MSG_DONTWAIT | MSG_NOSIGNAL) != (ssize_t)n;
-        if (p->readable)
-                loop_watch_set(p->readable, UV_READABLE | (p->unsent && n ? UV_WRITABLE : 0));
+        p->unsent = n == 0 || supervised_send(&p->helper, text, n) != 0;
+        supervised_poll_writable(&p->helper, p->unsent && n > 0);
 }
 
 static struct data_want stopping(const struct copy_process *p)
@@ -118,7 +98,7 @@ static void send_want(struct copy_process *p)
         static char text[DATA_TALK_MAX];
         struct data_want want = p->stops ? stopping(p) : p->want;
 
-        if (p->socket != -1 && (p->wanted || p->stops))
+        if (p->helper.socket != -1 && (p->wanted || p->stops))
                 send_text(p, text, data_want_write(&p->settings, &want, text, sizeof(text)));
 }
 
@@ -145,23 +125,25 @@ static void take(struct copy_process *p, const char *text, size_t n)
                 p->events->on_event(p->user, read.event);
 }
 
-static void on_socket(void *user, int events)
+static void read_messages(void *user)
 {
         static char text[DATA_TALK_MAX];
+        struct copy_process *p = user;
+        size_t n;
+
+        for (int i = 0; i < AT_ONCE && (n = supervised_receive(&p->helper, text, sizeof(text), 0)) > 0; i++)
+                take(p, text, n);
+}
+
+static void on_socket(void *user, int events)
+{
         struct copy_process *p = user;
 
         if (events & UV_WRITABLE && p->unsent)
                 send_want(p);
-        for (int i = 0; i < AT_ONCE && p->socket != -1; i++) {
-                ssize_t n = recv(p->socket, text, sizeof(text), MSG_DONTWAIT);
-                if (n == -1 && (errno == EAGAIN || errno == EINTR))
-                        return;
-                if (n <= 0) {
-                        close_socket(p); /* haven-data is about to exit. */
-                        return;
-                }
-                take(p, text, (size_t)n);
-        }
+        read_messages(p);
+        if (p->helper.socket == -1) /* haven-data is about to exit. */
+                p->report = (struct data_report){0};
 }
 
 /* --- Starting and restarting --- */
@@ -172,23 +154,13 @@ static void kill_all(struct copy_process *p)
         copy_process_kill(p);
 }
 
-static void on_ended(void *user, int events)
+static void on_ended(void *user, int status)
 {
         struct copy_process *p = user;
-        char how[SPAWN_STATUS_TEXT] = "ended", text[SPAWN_STATUS_TEXT + 32];
-        int status, error = spawn_collect(p->pidfd, &status);
+        char how[CHILD_STATUS_TEXT], text[CHILD_STATUS_TEXT + 32];
 
-        (void)events;
-        if (error == -EAGAIN)
-                return;
-        if (!error)
-                spawn_status_format(status, how);
-        loop_watch_free(p->ended);
-        p->ended = NULL;
-        on_socket(p, 0); /* Read the remaining messages. */
-        close_socket(p);
-        close(p->pidfd);
-        p->pidfd = -1;
+        p->report = (struct data_report){0};
+        loop_timer_clear(p->timer);
         if (p->for_good) {
                 if (!p->leaves)
                         kill_all(p);
@@ -201,32 +173,11 @@ static void on_ended(void *user, int events)
                 launch(p);
                 return;
         }
-        if (span_between(p->began, instant_now()).us > LIVES_WELL.us)
-                p->pause = SPAN_ZERO;
-        p->pause = span_min(span_max(span_times(p->pause, 2), PAUSE_FIRST), PAUSE_MOST);
-        loop_timer_set(p->timer, p->pause);
-        text_format(text, sizeof(text), "haven-data %s", how);
+        supervised_restart_later(&p->helper);
+        text_format(text, sizeof(text), "haven-data %s",
+                    status == CHILD_STATUS_UNKNOWN ? "ended" : child_status_phrase(status, how));
         if (!p->stops)
                 p->events->on_trouble(p->user, text);
-}
-
-static int run(struct copy_process *p, int its_end)
-{
-        static char path[] = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
-                    lang[] = "LANG=C.UTF-8", release[] = "HAVEN_RELEASE=" HAVEN_VERSION;
-        char *argv[] = {(char *)p->world->setup.data, (char *)p->engine, NULL};
-        char *env[] = {path, lang, release, NULL};
-        int null = open("/dev/null", O_RDONLY | O_CLOEXEC);
-        int fds[] = {null, STDERR_FILENO, STDERR_FILENO, its_end};
-        struct spawn_want want = {
-                .argv = argv, .env = env, .cgroup = p->cgroup, .fd = fds, .fd_count = COUNT(fds)};
-        pid_t pid;
-
-        if (null == -1)
-                return -errno;
-        int error = spawn_program(&want, &pid, &p->pidfd);
-        close(null);
-        return error;
 }
 
 /* Creates the server's cgroup. It lies outside the supervisor's cgroup tree, whose processes are killed when
@@ -251,36 +202,30 @@ static void make_cgroup(struct copy_process *p)
 
 static int begin(struct copy_process *p)
 {
-        int ends[2];
+        static char release[] = "HAVEN_RELEASE=" HAVEN_VERSION;
+        char *argv[] = {(char *)p->world->setup.data, (char *)p->engine, NULL};
+        char *env[] = {CHILD_PATH_VARIABLE, "LANG=C.UTF-8", release, NULL};
+        const struct child_setup program = {.argv = argv,
+                                            .environment = env,
+                                            .stdin_fd = -1,
+                                            .containment = &(struct child_containment){.cgroup = p->cgroup}};
 
-        if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) == -1)
-                return -errno;
         make_cgroup(p);
-        int error = run(p, ends[1]);
-        close(ends[1]);
-        p->socket = ends[0];
-        p->began = instant_now();
-        if (error)
-                return error;
-        p->readable = loop_watch_new(p->world->setup.loop, p->socket, UV_READABLE, on_socket, p);
-        p->ended = loop_watch_new(p->world->setup.loop, p->pidfd, UV_READABLE, on_ended, p);
-        return p->readable && p->ended ? 0 : -ENOMEM;
+        return supervised_start(&p->helper, &program);
 }
 
-static void launch(struct copy_process *p)
+static void launch(void *user)
 {
         static char text[DATA_TALK_MAX];
+        struct copy_process *p = user;
         int error = begin(p);
 
         if (error) {
                 log_error("%s %s: cannot start the helper process that manages it (haven-data): %s",
                           p->engine, p->settings.resource, strerror(-error));
-                close_socket(p);
-                p->pause = span_min(span_max(span_times(p->pause, 2), PAUSE_FIRST), PAUSE_MOST);
-                loop_timer_set(p->timer, p->pause);
+                supervised_restart_later(&p->helper);
                 return;
         }
-        loop_timer_clear(p->timer);
         send_text(p, text, data_settings_write(&p->settings, text, sizeof(text)));
         explicit_bzero(text, sizeof(text)); /* The settings contain the replication secret. */
         send_want(p);
@@ -290,21 +235,21 @@ static void on_time(void *user)
 {
         struct copy_process *p = user;
 
-        if (p->pidfd == -1 && !p->for_good) {
+        if (!p->helper.running && !p->for_good) {
                 launch(p);
                 return;
         }
-        if (p->leaves && p->pidfd != -1) { /* haven-data hangs; kill it, but leave the server running. */
+        if (p->leaves && p->helper.running) { /* haven-data hangs; kill it, but leave the server running. */
                 copy_process_kill(p);
                 return;
         }
-        if (p->pidfd != -1)
+        if (p->helper.running)
                 log_warning(
                         "%s %s: the server did not stop within the time set by 'stop-timeout'; killing the server",
                         p->engine, p->settings.resource);
         kill_all(p);
         p->leaves = true;
-        if (p->pidfd == -1)
+        if (!p->helper.running)
                 finish(p);
 }
 
@@ -321,13 +266,18 @@ struct copy_process *copy_process_new(struct resource_world *world, const char *
                                    .settings = *settings,
                                    .next = *settings,
                                    .events = events,
-                                   .user = user,
-                                   .pidfd = -1,
-                                   .socket = -1};
+                                   .user = user};
+        const struct supervised_setup helper = {.loop = world->setup.loop,
+                                                .backoff = BACKOFF,
+                                                .on_socket = on_socket,
+                                                .on_drain = read_messages,
+                                                .on_exit = on_ended,
+                                                .on_restart = launch,
+                                                .user = p};
         text_copy(p->cgroup, sizeof(p->cgroup), cgroup);
         p->timer = loop_timer_new(world->setup.loop, on_time, p);
-        if (!p->timer) {
-                free(p);
+        if (supervised_init(&p->helper, &helper) != 0 || !p->timer) {
+                copy_process_free(p);
                 return NULL;
         }
         loop_timer_set(p->timer, SPAN_ZERO);
@@ -356,7 +306,7 @@ void copy_process_renew(struct copy_process *p, const struct data_settings *sett
         if (is_same(&p->next, settings))
                 return;
         p->next = *settings;
-        if (p->pidfd == -1) {
+        if (!p->helper.running) {
                 p->settings = *settings;
         } else if (!p->leaves && moved) {
                 p->stops = true;
@@ -376,13 +326,12 @@ void copy_process_want(struct copy_process *p, const struct data_want *want)
 
 bool copy_process_runs(const struct copy_process *p)
 {
-        return p->pidfd != -1;
+        return p->helper.running;
 }
 
 void copy_process_kill(struct copy_process *p)
 {
-        if (p->pidfd != -1)
-                syscall(SYS_pidfd_send_signal, p->pidfd, SIGKILL, NULL, 0);
+        supervised_kill(&p->helper);
 }
 
 bool copy_process_call(struct copy_process *p, const struct data_call *call)
@@ -390,8 +339,7 @@ bool copy_process_call(struct copy_process *p, const struct data_call *call)
         char text[256];
         size_t n = data_call_write(call, text, sizeof(text));
 
-        return n > 0 && p->socket != -1 && !p->stops &&
-               send(p->socket, text, n, MSG_DONTWAIT | MSG_NOSIGNAL) == (ssize_t)n;
+        return n > 0 && !p->stops && supervised_send(&p->helper, text, n) == 0;
 }
 
 const struct data_report *copy_process_report(const struct copy_process *p)
@@ -408,11 +356,8 @@ void copy_process_free(struct copy_process *p)
 {
         if (!p)
                 return;
-        close_socket(p);
-        loop_watch_free(p->ended);
+        supervised_done(&p->helper);
         loop_timer_free(p->timer);
-        if (p->pidfd != -1)
-                close(p->pidfd);
         explicit_bzero(p, sizeof(*p));
         free(p);
 }
@@ -422,6 +367,7 @@ void copy_process_end(struct copy_process *p, span limit)
         p->other = p->world->ending;
         p->world->ending = p;
         p->for_good = p->stops = true;
-        loop_timer_set(p->timer, p->pidfd == -1 ? SPAN_ZERO : limit);
+        supervised_cancel_restart(&p->helper);
+        loop_timer_set(p->timer, p->helper.running ? limit : SPAN_ZERO);
         send_want(p);
 }

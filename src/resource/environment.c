@@ -2,14 +2,14 @@
 #include "resource/kind.h"
 
 #include "base/text.h"
+#include "child/environment.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define PATH_DEFAULT "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
-#define OWN_MAX      8
+#define OWN_MAX 8
 
 static bool add(char **env, size_t *n, const char *name, const char *format, ...)
         __attribute__((format(printf, 4, 5)));
@@ -46,7 +46,8 @@ char **resource_environment(const struct resource *r, bool for_action)
                 ok = (env[i] = strdup(r->config.environment[i])) != NULL;
         if (for_action)
                 ok = ok && add(env, &n, "LC_ALL", "C");
-        ok = ok && add(env, &n, "PATH", "%s", PATH_DEFAULT) && add(env, &n, "HAVEN_GROUP", "%s", r->group) &&
+        ok = ok && add(env, &n, "PATH", "%s", CHILD_SEARCH_PATH) &&
+             add(env, &n, "HAVEN_GROUP", "%s", r->group) &&
              add(env, &n, "HAVEN_RESOURCE", "%s", r->config.name) &&
              add(env, &n, "HAVEN_NODE", "%s", c->node[r->world->setup.self].name) &&
              add(env, &n, "HAVEN_CLUSTER", "%s", c->cluster) &&

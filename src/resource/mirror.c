@@ -10,7 +10,7 @@
 #include "base/duration.h"
 #include "base/log.h"
 #include "base/text.h"
-#include "child/child.h"
+#include "child/environment.h"
 #include "config/local.h"
 #include "mirror/secret.h"
 #include "resource/program.h"
@@ -20,14 +20,11 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
-#include <sys/wait.h>
-#include <unistd.h>
 
-#define PAUSE_FIRST span_ms(100) /* The first delay before haven-mirror is restarted. */
-#define PAUSE_MOST  span_s(10)   /* The delay doubles each time, up to this limit. */
-#define ENDS_WITHIN 5000         /* Milliseconds for haven-mirror to exit after its socket is closed. */
-#define AT_ONCE     16           /* The maximum number of messages read in one loop iteration. */
+#define BACKOFF ((struct supervised_backoff){.first = span_ms(100), .max = span_s(10)})
+
+#define ENDS_WITHIN 5000 /* Milliseconds for haven-mirror to exit after its socket is closed. */
+#define AT_ONCE     16   /* The maximum number of messages read in one loop iteration. */
 
 static struct mirrored *of(struct resource *r)
 {
@@ -95,10 +92,12 @@ static struct mirror_want wanted(const struct mirrored *m)
 
 static void send_text(struct mirrored *m, const char *text, size_t n)
 {
-        if (n == 0 || send(m->talk.socket, text, n, MSG_DONTWAIT | MSG_NOSIGNAL) != (ssize_t)n)
+        int error = n == 0 ? -EMSGSIZE : supervised_send(&m->helper, text, n);
+
+        if (error)
                 log_warning(
                         "mirror %s: cannot send to haven-mirror: %s; if this helper process has ended, haven restarts it automatically",
-                        m->r.config.name, strerror(n == 0 ? EMSGSIZE : errno));
+                        m->r.config.name, strerror(-error));
 }
 
 static void pass_on(struct mirrored *m)
@@ -106,7 +105,7 @@ static void pass_on(struct mirrored *m)
         static char text[MIRROR_TALK_MAX];
         struct mirror_want w = wanted(m);
 
-        if (m->talk.socket == -1 ||
+        if (m->helper.socket == -1 ||
             (m->want.order && w.goal == m->want.goal && w.begin == m->want.begin &&
              w.settle_ms == m->want.settle_ms && w.rate == m->want.rate && w.loss_ms == m->want.loss_ms &&
              strcmp(w.epoch, m->want.epoch) == 0 && strcmp(w.owner, m->want.owner) == 0 &&
@@ -124,7 +123,7 @@ void mirror_ask_position(struct mirrored *m)
 {
         static char text[MIRROR_TALK_MAX];
 
-        if (m->talk.socket == -1 || m->want.order == 0)
+        if (m->helper.socket == -1 || m->want.order == 0)
                 return;
         m->want.order++;
         send_text(m, text, mirror_want_write(&m->want, text, sizeof(text)));
@@ -249,21 +248,15 @@ static void take(struct mirrored *m, const struct mirror_said *said)
         mirror_judge(m);
 }
 
-static void on_socket(uv_poll_t *poll, int status, int events)
+static void on_socket(void *user, int events)
 {
         static char text[MIRROR_TALK_MAX];
         static struct mirror_said said;
-        struct mirrored *m = poll->data;
+        struct mirrored *m = user;
+        size_t n;
 
-        for (int i = 0; i < AT_ONCE && m->talk.socket != -1; i++) {
-                ssize_t n = recv(m->talk.socket, text, sizeof(text), MSG_DONTWAIT);
-                if (n == -1 && (errno == EAGAIN || errno == EINTR))
-                        return;
-                if (n <= 0) {
-                        child_talk_close(&m->talk); /* haven-mirror is about to exit. */
-                        return;
-                }
-                if (mirror_said_read(text, (size_t)n, &said))
+        for (int i = 0; i < AT_ONCE && (n = supervised_receive(&m->helper, text, sizeof(text), 0)) > 0; i++) {
+                if (mirror_said_read(text, n, &said))
                         take(m, &said);
                 else
                         log_warning(
@@ -298,12 +291,6 @@ static void make_settings(const struct mirrored *m, struct mirror_settings *s)
         sodium_memzero(secret, sizeof(secret));
 }
 
-static void plan_again(struct mirrored *m)
-{
-        m->pause = span_min(span_max(span_times(m->pause, 2), PAUSE_FIRST), PAUSE_MOST);
-        loop_timer_set(m->again, m->pause);
-}
-
 /* Schedules a restart of haven-mirror. Its exit is not a resource failure, because the files and their
  * writers are unaffected. The next haven-mirror finds the changes made in the meantime. */
 static void on_ended(void *user, int status)
@@ -311,20 +298,15 @@ static void on_ended(void *user, int status)
         struct mirrored *m = user;
         char how[CHILD_STATUS_TEXT];
 
-        m->child = NULL;
         m->heard = false;
-        child_talk_close(&m->talk);
         log_warning("mirror %s: the helper process haven-mirror ended: %s; restarting it", m->r.config.name,
                     child_status_format(status, how));
-        plan_again(m);
+        supervised_restart_later(&m->helper);
 }
 
 static void let_go(struct mirrored *m)
 {
-        child_talk_close(&m->talk);
-        if (m->child)
-                child_forget(m->child, ENDS_WITHIN);
-        m->child = NULL;
+        supervised_stop(&m->helper, ENDS_WITHIN);
         m->heard = false;
 }
 
@@ -351,7 +333,7 @@ static void renew_settings(struct mirrored *m)
         make_settings(m, &now);
         bool same = is_same(&now, &m->settings);
         explicit_bzero(&now, sizeof(now));
-        if (same || !m->child)
+        if (same || !m->helper.running)
                 return;
         let_go(m);
         launch(m);
@@ -359,29 +341,15 @@ static void renew_settings(struct mirrored *m)
 
 static int begin(struct mirrored *m)
 {
-        static char path_variable[] = "PATH=/usr/sbin:/usr/bin:/sbin:/bin", lang[] = "LANG=C.UTF-8",
-                    text[MIRROR_TALK_MAX];
-        char path[PROGRAM_PATH], *argv[] = {path, NULL}, *env[] = {path_variable, lang, NULL};
-        int its_end;
+        static char text[MIRROR_TALK_MAX];
+        char path[PROGRAM_PATH], *argv[] = {path, NULL}, *env[] = {CHILD_PATH_VARIABLE, "LANG=C.UTF-8", NULL};
+        const struct child_setup program = {.argv = argv, .environment = env, .stdin_fd = -1};
 
         if (!program_find_helper(&m->r.world->setup, "haven-mirror", path))
                 return -ENOENT;
-        int error = child_talk_open(&m->talk, m->r.world->setup.loop, on_socket, m, &its_end);
+        int error = supervised_start(&m->helper, &program);
         if (error)
                 return error;
-        struct child_setup setup = {.loop = m->r.world->setup.loop,
-                                    .argv = argv,
-                                    .environment = env,
-                                    .stdin_fd = -1,
-                                    .extra_fd = its_end,
-                                    .on_exit = on_ended,
-                                    .user = m};
-        error = child_start(&setup, &m->child);
-        close(its_end);
-        if (error) {
-                child_talk_close(&m->talk);
-                return error;
-        }
         make_settings(m, &m->settings);
         send_text(m, text, mirror_settings_write(&m->settings, text, sizeof(text)));
         explicit_bzero(text, sizeof(text));
@@ -394,7 +362,7 @@ static void launch(void *user)
 {
         struct mirrored *m = user;
 
-        if (m->child || !m->wanted)
+        if (m->helper.running || !m->wanted)
                 return;
         int error = begin(m);
         if (!error)
@@ -406,7 +374,7 @@ static void launch(void *user)
         log_error("mirror %s: %s", m->r.config.name, m->text);
         if (m->r.state == RESOURCE_STARTING)
                 resource_say(&m->r, RESOURCE_EV_START_REFUSED, "%s", m->text);
-        plan_again(m);
+        supervised_restart_later(&m->helper);
 }
 
 /* --- Resource operations --- */
@@ -419,28 +387,32 @@ static int init(struct resource *r)
         /* Clear the copied options, because their pointers refer to memory of the configuration, which a
          * reload frees. */
         r->config.mirror = (struct config_mirror){0};
-        m->talk = CHILD_TALK_NONE;
         m->owner = m->named = m->successor = -1;
         m->level = m->received = m->attempted = INSTANT_LONG_AGO;
         r->unfit = true; /* The node is ineligible until haven-mirror has scanned the files. */
         /* A resource that this one replaces might have reported RESOURCE_EV_LESSER. Assume that it did, so
          * that RESOURCE_EV_EQUAL is reported if the condition does not apply. */
         r->lesser = true;
-        m->again = loop_timer_new(r->world->setup.loop, launch, m);
-        return m->again ? 0 : -ENOMEM;
+        const struct supervised_setup helper = {.loop = r->world->setup.loop,
+                                                .backoff = BACKOFF,
+                                                .on_socket = on_socket,
+                                                .on_exit = on_ended,
+                                                .on_restart = launch,
+                                                .user = m};
+        return supervised_init(&m->helper, &helper);
 }
 
 static void done(struct resource *r)
 {
         let_go(of(r));
-        loop_timer_free(of(r)->again);
+        supervised_done(&of(r)->helper);
 }
 
 static void start(struct resource *r)
 {
         of(r)->wanted = true;
         of(r)->stop = (struct mirror_stop){0};
-        if (!of(r)->child)
+        if (!of(r)->helper.running)
                 launch(of(r));
         admit(of(r));
         pass_on(of(r));
@@ -450,7 +422,7 @@ static void stop(struct resource *r)
 {
         mirror_stop_begin(of(r));
         pass_on(of(r));
-        mirror_stop_step(of(r), !of(r)->child);
+        mirror_stop_step(of(r), !of(r)->helper.running);
 }
 
 /* Extends the stop timeout while the primary is making progress with its final scan or with sending its last
@@ -497,13 +469,13 @@ static void follow(struct resource *r, int owner, struct engine_epoch epoch, boo
         m->named = owner >= 0 ? owner : m->named;
         m->owner_epoch = epoch;
         m->wanted = true;
-        if (!m->child && m->pause.us == 0) {
-                m->pause = PAUSE_FIRST;
+        if (!m->helper.running && m->helper.delay.us == 0) {
+                supervised_set_delay(&m->helper, BACKOFF.first);
                 launch(m);
         }
         renew_settings(m);
         pass_on(m);
-        mirror_stop_step(m, !m->child);
+        mirror_stop_step(m, !m->helper.running);
         mirror_judge(m);
 }
 

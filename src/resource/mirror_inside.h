@@ -6,7 +6,7 @@
  *   mirror_switchover.c  makes sure that a switchover loses no files */
 #pragma once
 
-#include "child/talk.h"
+#include "child/supervised.h"
 #include "mirror/talk.h"
 #include "resource/kind.h"
 
@@ -37,12 +37,9 @@ struct mirror_stop {
 
 struct mirrored {
         struct resource r;
-        struct child *child; /* haven-mirror; NULL if it is not running. */
-        struct child_talk talk;
-        struct loop_timer *again;
-        span pause;
-        bool wanted; /* This node is to have a copy of the directory. */
-        int owner;   /* The index of the group's owner in config.node, or -1 for none. */
+        struct supervised helper; /* haven-mirror. */
+        bool wanted;              /* This node is to have a copy of the directory. */
+        int owner;                /* The index of the group's owner in config.node, or -1 for none. */
         /* The most recent owner, which is remembered while `owner` is -1. It is -1 if there has never been an
          * owner. */
         int named;

@@ -150,9 +150,9 @@ void mirror_readiness(struct resource *r, const struct problem_sink *to)
                 return;
         if (!m->heard || instant_reached(to->now, instant_add(sent, STALE_AFTER)))
                 problem_raise(to, &state_unknown, "haven-mirror, which replicates the directory, %s",
-                              !m->child  ? "is not running"
-                              : m->heard ? "has stopped reporting"
-                                         : "has not reported yet")
+                              !m->helper.running ? "is not running"
+                              : m->heard         ? "has stopped reporting"
+                                                 : "has not reported yet")
                         ->disqualifies = !resource_is_to_lead(r);
         else if (m->said.role == MIRROR_LEADS)
                 check_receivers(m, to);

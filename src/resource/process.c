@@ -9,12 +9,12 @@
 #include "base/log.h"
 #include "base/privilege.h"
 #include "base/text.h"
+#include "child/child.h"
 #include "child/ordinary.h"
 #include "resource/cgroup.h"
 #include "resource/find.h"
 #include "resource/kind.h"
 #include "resource/prerequisites.h"
-#include "resource/spawn.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -44,14 +44,13 @@ enum phase {
 struct process {
         struct resource r;
         enum phase phase;
-        pid_t pid; /* The PID of the guard. */
-        int pidfd;
+        pid_t pid;           /* The PID of the guard. */
+        struct child *guard; /* NULL unless the guard is known to be running. */
         /* The check, in a worker thread, that the program exists; NULL if none is in progress. */
         struct find *find;
         bool sought_early; /* True if the check in `find` was begun by prepare(), before the start. */
         /* If an early check has found the program, the time until which a start may skip its own check. */
         instant found_until;
-        struct loop_watch *ended;
         struct resource_cgroup_await *emptied;
         struct loop_timer *remind; /* Repeats the stop signal. */
         span pause;                /* The delay before the next repetition. */
@@ -71,13 +70,13 @@ static struct process *of(struct resource *r)
 }
 
 static void ask_to_end(void *user);
+static void on_ended(void *user, int status);
 
 static int init(struct resource *r)
 {
         struct process *p = of(r);
         const struct engine_setup *setup = &r->world->setup;
 
-        p->pidfd = -1;
         p->no_freezer = resource_cgroup_freezer_obstacle(setup->cgroup_root);
         p->found_until = INSTANT_LONG_AGO;
         p->remind = loop_timer_new(setup->loop, ask_to_end, p);
@@ -95,15 +94,13 @@ static void forget(struct process *p)
 {
         find_free(p->find);
         p->find = NULL;
-        loop_watch_free(p->ended);
         resource_cgroup_await_free(p->emptied);
-        p->ended = NULL;
         p->emptied = NULL;
         if (p->remind)
                 loop_timer_clear(p->remind);
-        if (p->pidfd != -1)
-                close(p->pidfd);
-        p->pidfd = -1;
+        if (p->guard)
+                child_release(p->guard);
+        p->guard = NULL;
         p->pid = 0;
         p->frozen = false;
 }
@@ -135,7 +132,7 @@ static int write_record(const struct process *p)
         return error;
 }
 
-/* Opens a pidfd for the recorded guard if that same process is still running in the resource's cgroup.
+/* Adopts the recorded guard if that same process is still running in the resource's cgroup.
  * Returns 1 if it is, 0 if it is not, and a negative errno if that cannot be determined. */
 static int find_recorded(struct process *p)
 {
@@ -160,20 +157,12 @@ static int find_recorded(struct process *p)
                 close(fd);
                 return 0;
         }
+        int error = child_adopt(p->r.world->setup.loop, pid, fd, on_ended, p, &p->guard);
+        if (error)
+                return error;
         p->pid = pid;
-        p->pidfd = fd;
-        return 1;
-}
-
-static void on_ended(void *user, int events);
-
-static bool watch_end(struct process *p)
-{
-        p->ended = loop_watch_new(p->r.world->setup.loop, p->pidfd, UV_READABLE, on_ended, p);
-        if (!p->ended)
-                return false;
         p->phase = RUNNING;
-        return true;
+        return 1;
 }
 
 static void look(struct resource *r)
@@ -181,13 +170,13 @@ static void look(struct resource *r)
         struct process *p = of(r);
         int found = p->phase == ABSENT ? find_recorded(p) : 1;
 
-        if (p->phase == ABSENT && (found <= 0 || !watch_end(p))) {
+        if (found <= 0) {
                 forget(p);
                 if (found == 0)
                         resource_say(r, RESOURCE_EV_ABSENT, "is not running");
                 else
                         resource_say(r, RESOURCE_EV_UNCLEAR, "cannot determine whether it is running: %s",
-                                     strerror(found < 0 ? -found : ENOMEM));
+                                     strerror(-found));
                 return;
         }
         resource_say(r, RESOURCE_EV_PRESENT, "pid %d", p->pid);
@@ -246,23 +235,20 @@ static int spawn_guard(struct process *p, int go, bool namespaces)
 {
         char **env = resource_environment(&p->r, false);
         char **argv = guard_argv(p, namespaces);
-        int null = open("/dev/null", O_RDONLY | O_CLOEXEC);
-        int error = -ENOMEM;
+        const struct child_containment containment = {
+                .cgroup = p->cgroup, .namespaces = namespaces, .signals_blocked = true};
+        /* The command's output goes to the same place as haven-core's log. */
+        const struct child_setup setup = {.loop = p->r.world->setup.loop,
+                                          .argv = argv,
+                                          .environment = env,
+                                          .stdin_fd = -1,
+                                          .extra_fd = p->r.world->setup.life_fd,
+                                          .second_extra_fd = go,
+                                          .containment = &containment,
+                                          .on_exit = on_ended,
+                                          .user = p};
+        int error = env && argv ? child_start(&setup, &p->guard) : -ENOMEM;
 
-        if (env && argv && null != -1) {
-                /* The command's output goes to the same place as haven-core's log. */
-                int fds[] = {null, STDERR_FILENO, STDERR_FILENO, p->r.world->setup.life_fd, go};
-                struct spawn_want want = {.argv = argv,
-                                          .env = env,
-                                          .cgroup = p->cgroup,
-                                          .namespaces = namespaces,
-                                          .signals_blocked = true,
-                                          .fd = fds,
-                                          .fd_count = sizeof(fds) / sizeof(fds[0])};
-                error = spawn_program(&want, &p->pid, &p->pidfd);
-        }
-        if (null != -1)
-                close(null);
         free(argv);
         strings_free(env);
         return error;
@@ -305,7 +291,7 @@ static bool kill_guard_children(const struct process *p)
                 return true;
         /* Make sure that the guard still exists now that the file is open. Otherwise its PID might have been
          * reused, and the file would list the children of another process. */
-        if (syscall(SYS_pidfd_send_signal, p->pidfd, 0, NULL, 0) == 0)
+        if (child_signal_process(p->guard, 0) == 0)
                 while (fscanf(children, "%d", &pid) == 1 && pid > 1) {
                         kill(-pid, SIGKILL);
                         if (kill(pid, SIGKILL) == -1 && errno == EPERM)
@@ -320,7 +306,7 @@ static void kill_all(struct process *p)
         /* If there is neither a cgroup nor a PID namespace, as in most containers, killing the guard would
          * not kill the command. Kill the guard's children first in that case. If that is not permitted, leave
          * the guard running, because its exit would be reported as a completed stop. */
-        p->kill_denied = !p->cgroup[0] && p->pidfd != -1 && !has_pid_namespace(p) && !kill_guard_children(p);
+        p->kill_denied = !p->cgroup[0] && p->guard && !has_pid_namespace(p) && !kill_guard_children(p);
         if (p->kill_denied)
                 return;
         int error = resource_cgroup_kill(p->cgroup);
@@ -329,8 +315,8 @@ static void kill_all(struct process *p)
                 log_warning(
                         "process %s: cannot kill the processes in its cgroup (%s); killing their parent process (haven-guard) instead",
                         p->r.config.name, strerror(-error));
-        if (p->pidfd != -1)
-                syscall(SYS_pidfd_send_signal, p->pidfd, SIGKILL, NULL, 0);
+        if (p->guard)
+                (void)child_signal_process(p->guard, SIGKILL);
 }
 
 static void launch(struct process *p)
@@ -343,10 +329,11 @@ static void launch(struct process *p)
                 return;
         }
         error = spawn_contained(p, go[0]);
-        if (!error && !watch_end(p))
-                error = -ENOMEM;
-        if (!error)
+        if (!error) {
+                p->pid = child_pid(p->guard);
+                p->phase = RUNNING;
                 error = write_record(p);
+        }
         if (!error && write(go[1], "", 1) != 1)
                 error = -EIO;
         close(go[0]);
@@ -539,17 +526,15 @@ static void sweep(struct process *p)
         p->killed = true;
 }
 
-static void on_ended(void *user, int events)
+static void on_ended(void *user, int status)
 {
         struct process *p = user;
-        char how[SPAWN_STATUS_TEXT] = "exited";
-        int status, error = spawn_collect(p->pidfd, &status);
+        char how[CHILD_STATUS_TEXT] = "exited";
+        bool known = status != CHILD_STATUS_UNKNOWN;
 
-        (void)events;
-        if (error == -EAGAIN)
-                return;
-        if (!error)
-                spawn_status_format(status, how);
+        p->guard = NULL;
+        if (known)
+                child_status_phrase(status, how);
         if (p->r.state == RESOURCE_STOPPING) {
                 sweep(p);
                 return;
@@ -557,7 +542,7 @@ static void on_ended(void *user, int events)
         forget(p);
         p->phase = ABSENT;
         if (p->r.state == RESOURCE_STARTING) {
-                bool unfound = !error && WIFEXITED(status) && WEXITSTATUS(status) == ORDINARY_NOT_RUN;
+                bool unfound = known && WIFEXITED(status) && WEXITSTATUS(status) == ORDINARY_NOT_RUN;
                 resource_say(&p->r, unfound ? RESOURCE_EV_START_REFUSED : RESOURCE_EV_START_FAILED, "%s",
                              unfound ? "the command cannot be executed; see the log of havend" : how);
         } else {
@@ -590,10 +575,9 @@ static bool is_young(const struct process *p)
 static void ask_to_end(void *user)
 {
         struct process *p = user;
+        int error = child_signal_process(p->guard, signal_by_name(p->r.config.stop_signal));
 
-        if (syscall(SYS_pidfd_send_signal, p->pidfd, signal_by_name(p->r.config.stop_signal), NULL, 0) ==
-                    -1 &&
-            errno != ESRCH)
+        if (error && error != -ESRCH)
                 kill_all(p);
         if (is_young(p))
                 loop_timer_set(p->remind, p->pause);
@@ -612,11 +596,6 @@ static void stop(struct resource *r)
         if (found < 0 && !p->cgroup[0]) {
                 resource_say(r, RESOURCE_EV_STOP_FAILED, "cannot determine whether it is running: %s",
                              strerror(-found));
-                return;
-        }
-        if (found > 0 && !watch_end(p)) {
-                kill_all(p);
-                sweep(p);
                 return;
         }
         if (p->phase != RUNNING) {

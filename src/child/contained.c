@@ -1,5 +1,5 @@
-/* Creates the processes of resources with clone3(), or with fork() where clone3() is unavailable. */
-#include "resource/spawn.h"
+/* Creates a contained child process with clone3(), or with fork() where clone3() is unavailable. */
+#include "child/contained.h"
 
 #include "child/ordinary.h"
 
@@ -15,10 +15,6 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#ifndef P_PIDFD
-#define P_PIDFD 3 /* See waitid(2); available since Linux 5.4. */
-#endif
-
 /* Prints an error and exits. This runs in the child, where only async-signal-safe calls are allowed, because
  * another thread of haven-core might have held a lock at the time of the fork. */
 static void say_and_exit(const char *what, const char *path)
@@ -29,26 +25,27 @@ static void say_and_exit(const char *what, const char *path)
         _exit(ORDINARY_NOT_RUN);
 }
 
-static void __attribute__((noreturn)) child(const struct spawn_want *want, int cgroup_fd, bool inside)
+static void __attribute__((noreturn))
+child(const struct child_setup *setup, const int *fd, size_t count, int cgroup_fd, bool inside)
 {
         if (cgroup_fd != -1 && !inside) {
                 int procs = openat(cgroup_fd, "cgroup.procs", O_WRONLY | O_CLOEXEC);
                 if (procs == -1 || write(procs, "0", 1) == -1)
-                        say_and_exit("enter the cgroup", want->cgroup);
+                        say_and_exit("enter the cgroup", setup->containment->cgroup);
         }
-        ordinary_become(want->signals_blocked);
+        ordinary_become(setup->containment->signals_blocked);
         umask(022);
-        if (!ordinary_descriptors(want->fd, want->fd_count))
+        if (!ordinary_descriptors(fd, count))
                 _exit(ORDINARY_NOT_RUN);
-        execve(want->argv[0], want->argv, want->env);
-        say_and_exit("run", want->argv[0]);
+        execve(setup->argv[0], setup->argv, setup->environment);
+        say_and_exit("run", setup->argv[0]);
         _exit(ORDINARY_NOT_RUN);
 }
 
-static pid_t try_clone3(const struct spawn_want *want, int cgroup_fd, int *ret_pidfd)
+static pid_t try_clone3(const struct child_setup *setup, int cgroup_fd, int *ret_pidfd)
 {
         struct clone_args args = {
-                .flags = CLONE_PIDFD | (want->namespaces ? CLONE_NEWPID | CLONE_NEWNS : 0) |
+                .flags = CLONE_PIDFD | (setup->containment->namespaces ? CLONE_NEWPID | CLONE_NEWNS : 0) |
                          (cgroup_fd != -1 ? CLONE_INTO_CGROUP : 0),
                 .pidfd = (uint64_t)(uintptr_t)ret_pidfd,
                 .exit_signal = SIGCHLD,
@@ -75,16 +72,15 @@ static pid_t fork_with_pidfd(int *ret_pidfd)
         return pid;
 }
 
-int spawn_program(const struct spawn_want *want, pid_t *ret_pid, int *ret_pidfd)
+int contained_spawn(const struct child_setup *setup, const int *fd, size_t count, pid_t *ret_pid,
+                    int *ret_pidfd)
 {
         int cgroup_fd = -1, pidfd = -1, error;
         bool inside = true;
         sigset_t all, before;
 
-        if (want->fd_count > ORDINARY_DESCRIPTORS)
-                return -E2BIG;
-        if (want->cgroup[0]) {
-                cgroup_fd = open(want->cgroup, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+        if (setup->containment->cgroup[0]) {
+                cgroup_fd = open(setup->containment->cgroup, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
                 if (cgroup_fd == -1)
                         return -errno;
         }
@@ -92,14 +88,14 @@ int spawn_program(const struct spawn_want *want, pid_t *ret_pid, int *ret_pidfd)
          * must stay pending. */
         sigfillset(&all);
         pthread_sigmask(SIG_SETMASK, &all, &before);
-        pid_t pid = try_clone3(want, cgroup_fd, &pidfd);
-        if (pid == -1 && !want->namespaces) {
+        pid_t pid = try_clone3(setup, cgroup_fd, &pidfd);
+        if (pid == -1 && !setup->containment->namespaces) {
                 inside = false;
                 pid = fork_with_pidfd(&pidfd);
         }
         error = pid == -1 ? -errno : 0;
         if (pid == 0)
-                child(want, cgroup_fd, inside);
+                child(setup, fd, count, cgroup_fd, inside);
         pthread_sigmask(SIG_SETMASK, &before, NULL);
         if (cgroup_fd != -1)
                 close(cgroup_fd);
@@ -108,32 +104,4 @@ int spawn_program(const struct spawn_want *want, pid_t *ret_pid, int *ret_pidfd)
         *ret_pid = pid;
         *ret_pidfd = pidfd;
         return 0;
-}
-
-int spawn_collect(int pidfd, int *ret_status)
-{
-        siginfo_t info = {0};
-
-        if (waitid((idtype_t)P_PIDFD, (id_t)pidfd, &info, WEXITED | WNOHANG) == -1)
-                return -errno;
-        if (info.si_pid == 0)
-                return -EAGAIN;
-        *ret_status = info.si_code == CLD_EXITED ? W_EXITCODE(info.si_status, 0) : info.si_status;
-        return 0;
-}
-
-const char *spawn_status_format(int status, char text[static SPAWN_STATUS_TEXT])
-{
-        int signal_number = 0;
-
-        if (WIFSIGNALED(status))
-                signal_number = WTERMSIG(status);
-        else if (WEXITSTATUS(status) > 128 && sigabbrev_np(WEXITSTATUS(status) - 128))
-                signal_number = WEXITSTATUS(status) - 128;
-        if (signal_number)
-                snprintf(text, SPAWN_STATUS_TEXT, "was killed by SIG%s (%d)", sigabbrev_np(signal_number),
-                         signal_number);
-        else
-                snprintf(text, SPAWN_STATUS_TEXT, "exited with status %d", WEXITSTATUS(status));
-        return text;
 }
