@@ -1,4 +1,4 @@
-child_lib = static_library('child', 'account.c', 'beside.c', 'birth.c', 'child.c', 'contained.c', 'ordinary.c', 'supervised.c', 'talk.c', dependencies: [base, uv], include_directories: inc, c_args: release)
+child_lib = static_library('child', 'account.c', 'beside.c', 'birth.c', 'child.c', 'contained.c', 'ordinary.c', 'supervised.c', dependencies: [base, uv], include_directories: inc, c_args: release)
 child = declare_dependency(link_with: child_lib, dependencies: [base, uv], include_directories: inc)
 
 # In those of havend's programs that read what strangers say.

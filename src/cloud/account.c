@@ -2,15 +2,13 @@
 #include "cloud/account.h"
 
 #include "base/text.h"
-#include "child/child.h"
-#include "child/talk.h"
+#include "child/supervised.h"
 #include "cloud/budget.h"
 
 #include <errno.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <sys/socket.h>
-#include <unistd.h>
 
 /* haven-cloud is killed if its reply is this much later than its own time limit. */
 #define REPLY_GRACE span_s(5)
@@ -25,10 +23,8 @@ struct cloud_account {
         struct cloud_address *first;
         size_t count;
         struct cloud_budget budget;
-        uv_timer_t timer; /* While busy, the time limit of the reply; otherwise the next request. */
-        struct child *child;
-        instant child_started;
-        struct child_talk talk;
+        uv_timer_t timer;         /* While busy, the time limit of the reply; otherwise the next request. */
+        struct supervised helper; /* haven-cloud. It needs no backoff, because only a request starts it. */
         bool busy;
         struct cloud_address *served; /* The sender of the running request; NULL if it has left. */
         struct reconcile_step step;
@@ -45,10 +41,7 @@ static void set_timer(struct cloud_account *c, span in)
 
 static void stop_helper(struct cloud_account *c)
 {
-        child_talk_close(&c->talk);
-        if (c->child)
-                child_forget(c->child, 0);
-        c->child = NULL;
+        supervised_stop(&c->helper, 0);
 }
 
 /* --- Replies --- */
@@ -86,14 +79,21 @@ static void fail(struct cloud_account *c, const char *what, const char *cause)
                 finish(c, &reply);
 }
 
+static void send_message(struct cloud_account *c, const void *message, size_t size)
+{
+        int error = supervised_send(&c->helper, message, size);
+
+        if (error)
+                fail(c, "cannot be reached: ", strerror(-error));
+}
+
 static void answer_question(struct cloud_account *c)
 {
         const struct cloud_address *a = c->served;
         bool permitted = a && c->step.operation == CLOUD_ASSIGN && a->state.wanted && !a->state.passive;
         struct cloud_permission permission = {permitted ? a->permitted_until(a->user) : INSTANT_LONG_AGO};
 
-        if (send(c->talk.socket, &permission, sizeof(permission), MSG_NOSIGNAL | MSG_DONTWAIT) < 0)
-                fail(c, "cannot be reached: ", strerror(errno));
+        send_message(c, &permission, sizeof(permission));
 }
 
 static bool sanitize(struct cloud_reply *reply)
@@ -105,17 +105,15 @@ static bool sanitize(struct cloud_reply *reply)
                reply->calls <= CALLS_MOST;
 }
 
-static void on_socket(uv_poll_t *poll, int status, int events)
+static void on_socket(void *user, int events)
 {
-        struct cloud_account *c = poll->data;
+        struct cloud_account *c = user;
         struct cloud_reply reply;
-        ssize_t n = recv(c->talk.socket, &reply, sizeof(reply), MSG_DONTWAIT | MSG_TRUNC);
+        size_t n = supervised_receive(&c->helper, &reply, sizeof(reply), MSG_TRUNC);
 
-        if (n < 0 && errno == EAGAIN)
+        if (n == 0)
                 return;
-        if (n <= 0)
-                child_talk_close(&c->talk); /* on_exit_of() follows, and knows the cause. */
-        else if (n != (ssize_t)sizeof(reply) || !c->busy || !sanitize(&reply))
+        if (n != sizeof(reply) || !c->busy || !sanitize(&reply))
                 fail(c, "sent an invalid reply; after an upgrade, run 'haven restart'", "");
         else if (reply.result == CLOUD_ASKS)
                 answer_question(c);
@@ -128,7 +126,6 @@ static void on_exit_of(void *user, int status)
         struct cloud_account *c = user;
         char how[CHILD_STATUS_TEXT];
 
-        c->child = NULL;
         fail(c, "exited: ", child_status_format(status, how));
 }
 
@@ -137,22 +134,10 @@ static void on_exit_of(void *user, int status)
 static int start_helper(struct cloud_account *c)
 {
         char *argv[] = {c->program, NULL}, *environment[] = {NULL};
-        struct child_setup setup = {.loop = c->timer.loop,
-                                    .argv = argv,
-                                    .environment = environment,
-                                    .stdin_fd = -1,
-                                    .on_exit = on_exit_of,
-                                    .user = c};
+        struct child_setup setup = {.argv = argv, .environment = environment, .stdin_fd = -1};
 
         stop_helper(c);
-        int error = c->program[0] ? child_talk_open(&c->talk, setup.loop, on_socket, c, &setup.extra_fd)
-                                  : -ENOENT;
-        if (error)
-                return error;
-        c->child_started = instant_now();
-        error = child_start(&setup, &c->child);
-        close(setup.extra_fd);
-        return error;
+        return c->program[0] ? supervised_start(&c->helper, &setup) : -ENOENT;
 }
 
 static void send_request(struct cloud_account *c, struct cloud_address *a, struct reconcile_step step)
@@ -167,12 +152,12 @@ static void send_request(struct cloud_account *c, struct cloud_address *a, struc
         a->request.operation = step.operation;
         set_timer(c, span_add(is_long ? s->timeout : CLOUD_REQUEST_LIMIT, REPLY_GRACE));
         bool is_old = step.operation == CLOUD_CHECK && !step.urgent &&
-                      instant_reached(c->sent, instant_add(c->child_started, HELPER_AGE));
-        int error = c->talk.socket >= 0 && !is_old ? 0 : start_helper(c);
+                      instant_reached(c->sent, instant_add(c->helper.started, HELPER_AGE));
+        int error = c->helper.socket >= 0 && !is_old ? 0 : start_helper(c);
         if (error)
                 fail(c, "cannot be started: ", strerror(-error));
-        else if (send(c->talk.socket, &a->request, sizeof(a->request), MSG_NOSIGNAL | MSG_DONTWAIT) < 0)
-                fail(c, "cannot be reached: ", strerror(errno));
+        else
+                send_message(c, &a->request, sizeof(a->request));
 }
 
 /* Moves the address to the end of the list, so that addresses of equal rank take turns. */
@@ -237,8 +222,13 @@ static struct cloud_account *find_or_add(const struct cloud_setup *setup,
         c = malloc(sizeof(*c));
         if (!c)
                 return NULL;
-        *c = (struct cloud_account){
-                .list = setup->accounts, .next = *setup->accounts, .talk = CHILD_TALK_NONE};
+        *c = (struct cloud_account){.list = setup->accounts, .next = *setup->accounts};
+        const struct supervised_setup helper = {
+                .loop = setup->loop, .on_socket = on_socket, .on_exit = on_exit_of, .user = c};
+        if (supervised_init(&c->helper, &helper) != 0) {
+                free(c);
+                return NULL;
+        }
         memcpy(&c->settings, settings, sizeof(*settings));
         uv_timer_init(setup->loop, &c->timer);
         c->timer.data = c;
@@ -279,6 +269,7 @@ static void free_account(struct cloud_account *c)
                 at = &(*at)->next;
         *at = c->next;
         stop_helper(c);
+        supervised_done(&c->helper);
         uv_close((uv_handle_t *)&c->timer, on_closed);
 }
 

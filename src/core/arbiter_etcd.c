@@ -8,18 +8,15 @@
 #include "base/duration.h"
 #include "base/log.h"
 #include "base/text.h"
-#include "child/child.h"
-#include "child/talk.h"
+#include "child/supervised.h"
 #include "cluster/register.h"
 #include "etcd/exchange.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
-#include <sys/time.h>
-#include <unistd.h>
 
 #define RESTART_AFTER span_s(1)
 /* Maximum number of compare-and-swap attempts for one request. An attempt fails if another node has changed
@@ -47,9 +44,7 @@ struct etcd_question {
 struct etcd_way {
         struct core *core;
         char program[PATH_SIZE], key[192];
-        struct child *child; /* haven-etcd, or NULL if it is not running */
-        instant started;
-        struct child_talk talk; /* socket to haven-etcd */
+        struct supervised helper; /* haven-etcd, which is started when a request needs it */
         struct register_arbiter judge;
         bool busy, waits;
         int tries;
@@ -70,12 +65,6 @@ struct etcd_way {
 
 /* --- The helper process --- */
 
-static void forget(struct etcd_way *w)
-{
-        child_talk_close(&w->talk);
-        w->busy = false;
-}
-
 static void on_exit_of(void *user, int status)
 {
         struct etcd_way *w = user;
@@ -86,13 +75,11 @@ static void on_exit_of(void *user, int status)
         w->fault = ARBITER_FAULT_UNREACHABLE;
         text_format(w->fault_text, sizeof(w->fault_text),
                     "the helper process haven-etcd exited (%s); see the log of havend", how);
-        w->child = NULL;
-        forget(w);
+        w->busy = false;
+        supervised_restart_later(&w->helper);
 }
 
-static void on_reply(uv_poll_t *poll, int status, int events);
-
-static int run(struct etcd_way *w, int socket)
+static int start(struct etcd_way *w)
 {
         const struct config_arbiter *a = &w->core->config->arbiter;
         size_t endpoints = 0, n = 0;
@@ -109,30 +96,9 @@ static int run(struct etcd_way *w, int socket)
         argv[n++] = (char *)a->cert;
         argv[n++] = (char *)a->cert_key;
         memcpy(argv + n, a->endpoint, endpoints * sizeof(*argv));
-        struct child_setup setup = {.loop = w->core->loop,
-                                    .argv = argv,
-                                    .environment = environment,
-                                    .stdin_fd = -1,
-                                    .extra_fd = socket,
-                                    .on_exit = on_exit_of,
-                                    .user = w};
-        int error = child_start(&setup, &w->child);
+        struct child_setup setup = {.argv = argv, .environment = environment, .stdin_fd = -1};
+        int error = supervised_start(&w->helper, &setup);
         free(argv);
-        return error;
-}
-
-static int start(struct etcd_way *w)
-{
-        int child_end;
-
-        w->started = instant_now();
-        int error = child_talk_open(&w->talk, w->core->loop, on_reply, w, &child_end);
-        if (error)
-                return error;
-        error = run(w, child_end);
-        close(child_end);
-        if (error)
-                forget(w);
         return error;
 }
 
@@ -164,8 +130,7 @@ static void send_request(struct etcd_way *w, enum etcd_op op)
         w->request.id++;
         w->request.op = op;
         w->request.timeout_ms = (uint32_t)(w->now.q.dead.us / 1000);
-        w->busy = send(w->talk.socket, &w->request, sizeof(w->request), MSG_NOSIGNAL | MSG_DONTWAIT) ==
-                  (ssize_t)sizeof(w->request);
+        w->busy = supervised_send(&w->helper, &w->request, sizeof(w->request)) == 0;
         w->sent = instant_now();
 }
 
@@ -175,13 +140,15 @@ static void begin(struct etcd_way *w)
         w->now.q.document = w->now.document;
         w->waits = false;
         w->tries = 0;
-        if (!w->child && span_between(w->started, instant_now()).us < RESTART_AFTER.us)
+        if (!w->helper.running && !supervised_may_start(&w->helper))
                 return;
-        int error = w->child ? 0 : start(w);
-        if (error)
+        int error = w->helper.running ? 0 : start(w);
+        if (error) {
+                supervised_restart_later(&w->helper);
                 say_trouble(w, ARBITER_FAULT_UNREACHABLE, strerror(-error));
-        else
-                send_request(w, w->now.q.ask == ARBITER_WATCH ? ETCD_LOOK : ETCD_READ);
+                return;
+        }
+        send_request(w, w->now.q.ask == ARBITER_WATCH ? ETCD_LOOK : ETCD_READ);
 }
 
 void core_arbiter_etcd_ask(struct core *core, const struct arbiter_question *q)
@@ -308,17 +275,12 @@ static void take_reply(struct etcd_way *w)
         }
 }
 
-static void on_reply(uv_poll_t *poll, int status, int events)
+static void on_reply(void *user, int events)
 {
-        struct etcd_way *w = poll->data;
+        struct etcd_way *w = user;
+        size_t n = supervised_receive(&w->helper, &w->reply, sizeof(w->reply), 0);
 
-        ssize_t n = recv(w->talk.socket, &w->reply, sizeof(w->reply), MSG_DONTWAIT);
-        if (n == 0 || (n == -1 && errno != EAGAIN && errno != EINTR)) {
-                uv_poll_stop(poll); /* haven-etcd has exited, and on_exit_of() will be called. */
-                return;
-        }
-        if (n != (ssize_t)sizeof(w->reply) || w->reply.id != w->request.id ||
-            w->reply.n > sizeof(w->reply.bytes))
+        if (n != sizeof(w->reply) || w->reply.id != w->request.id || w->reply.n > sizeof(w->reply.bytes))
                 return;
         w->reply.text[sizeof(w->reply.text) - 1] = '\0';
         take_reply(w);
@@ -362,10 +324,16 @@ int core_arbiter_etcd_open(struct core *core)
                 return -ENOMEM;
         core->etcd = w;
         w->core = core;
-        w->talk = CHILD_TALK_NONE;
         w->judge.quiet_after = QUIET_AFTER;
         snprintf(w->key, sizeof(w->key), "%s%s", core->config->arbiter.key_prefix, core->config->cluster);
-        return path_program("haven-etcd", w->program);
+        const struct supervised_setup helper = {
+                .loop = core->loop,
+                .backoff = {.first = RESTART_AFTER, .max = RESTART_AFTER, .from_start = true},
+                .on_socket = on_reply,
+                .on_exit = on_exit_of,
+                .user = w};
+        int error = supervised_init(&w->helper, &helper);
+        return error ? error : path_program("haven-etcd", w->program);
 }
 
 void core_arbiter_etcd_close(struct core *core)
@@ -374,35 +342,31 @@ void core_arbiter_etcd_close(struct core *core)
 
         if (!w)
                 return;
-        if (w->child)
-                child_forget(w->child, 0);
-        forget(w);
+        supervised_stop(&w->helper, 0);
+        supervised_done(&w->helper);
+        w->busy = false;
 }
 
 /* The test is a single read (ETCD_LOOK), and writes nothing. haven-etcd nevertheless reports a failure if
  * etcd is out of space, because etcd could then not store a vote. */
 bool core_arbiter_etcd_votes(struct core *core, char why[static ETCD_TEXT])
 {
-        const struct timeval patience = {.tv_sec = TRY_S};
-        int pair[2], error = core_arbiter_etcd_open(core);
+        core->loop = uv_default_loop(); /* Required to start the child; this loop is never run. */
+        int error = core_arbiter_etcd_open(core);
         struct etcd_way *w = core->etcd;
 
-        core->loop = uv_default_loop(); /* Required to start the child; this loop is never run. */
-        if (!error && socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) == -1)
-                error = -errno;
         if (!error)
-                error = run(w, pair[1]);
+                error = start(w);
         if (error) {
                 text_copy(why, ETCD_TEXT, strerror(-error));
                 return false;
         }
-        close(pair[1]);
         w->request = (struct etcd_request){.op = ETCD_LOOK, .timeout_ms = TRY_S * 1000 / 2};
-        setsockopt(pair[0], SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof(patience));
-        bool answered = send(pair[0], &w->request, sizeof(w->request), MSG_NOSIGNAL) != -1 &&
-                        recv(pair[0], &w->reply, sizeof(w->reply), 0) == (ssize_t)sizeof(w->reply);
-        child_forget(w->child, 0);
-        close(pair[0]);
+        struct pollfd readable = {.fd = w->helper.socket, .events = POLLIN};
+        bool answered = supervised_send(&w->helper, &w->request, sizeof(w->request)) == 0 &&
+                        poll(&readable, 1, TRY_S * 1000) == 1 &&
+                        supervised_receive(&w->helper, &w->reply, sizeof(w->reply), 0) == sizeof(w->reply);
+        supervised_stop(&w->helper, 0);
         w->reply.text[sizeof(w->reply.text) - 1] = '\0';
         text_copy(why, ETCD_TEXT, answered ? w->reply.text : "etcd does not respond");
         return answered && w->reply.result != ETCD_FAILED;

@@ -22,6 +22,7 @@
 #include "api/api.h"
 #include "api/journal.h"
 #include "base/protection.h"
+#include "child/supervised.h"
 #include "cluster/arbiter_fence.h"
 #include "cluster/cluster.h"
 #include "config/config.h"
@@ -156,11 +157,9 @@ struct core {
         char gate_text[TAKEOVER_REASON]; /* why the eBPF lease filter is unavailable, or "" */
         struct protections protections;
 
-        struct disk *disk;     /* NULL unless the arbiter is `disk` */
-        struct child *pill;    /* haven-pill, or NULL if it is not running */
-        int pill_socket;       /* socket to haven-pill, or -1 */
-        instant pill_due;      /* earliest time to restart haven-pill */
-        char pill_device[256]; /* the device that haven-pill reads */
+        struct disk *disk;      /* NULL unless the arbiter is `disk` */
+        struct supervised pill; /* haven-pill */
+        char pill_device[256];  /* the device that haven-pill reads */
         struct disk_keys pill_keys;
         /* This node is founding a new cluster: it has a valid state file, but has not joined a cluster yet.
          * Its node index therefore comes from the configuration file. */

@@ -4,16 +4,14 @@
 
 #include "base/log.h"
 #include "base/text.h"
-#include "child/child.h"
+#include "child/supervised.h"
 #include "pill/pill.h"
 
-#include <errno.h>
 #include <fcntl.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/eventfd.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 /* File in the run directory with the ID of the boot during which a pill was received. */
@@ -59,42 +57,27 @@ static void reset_if_taken(struct core *core, const char *mark)
 
 static void send_keys(struct core *core)
 {
-        if (core->pill_socket != -1)
-                send(core->pill_socket, &core->pill_keys, sizeof(core->pill_keys),
-                     MSG_NOSIGNAL | MSG_DONTWAIT);
-}
-
-static void forget(struct core *core)
-{
-        if (core->pill_socket != -1)
-                close(core->pill_socket);
-        core->pill_socket = -1;
-        core->pill = NULL;
-        core->pill_due = instant_add(instant_now(), PILL_RETRY);
+        (void)supervised_send(&core->pill, &core->pill_keys, sizeof(core->pill_keys));
 }
 
 static void on_exit_of(void *user, int status)
 {
+        struct core *core = user;
         char how[CHILD_STATUS_TEXT];
 
         log_warning(
                 "pill: haven-pill, which watches the shared disk for fencing requests, exited (%s); restarting it",
                 child_status_format(status, how));
-        forget(user);
+        supervised_restart_later(&core->pill);
 }
 
-static int run(struct core *core, int child_socket)
+static int run(struct core *core)
 {
         char program[PATH_SIZE], mark[PATH_SIZE], nodes[8], self[8];
         char *argv[] = {program, core->pill_device, (char *)core->config->cluster, nodes, self, mark, NULL};
         char *environment[] = {NULL};
-        const struct child_setup setup = {.loop = core->loop,
-                                          .argv = argv,
-                                          .environment = environment,
-                                          .stdin_fd = core->inherited.ledger_fd,
-                                          .extra_fd = child_socket,
-                                          .on_exit = on_exit_of,
-                                          .user = core};
+        const struct child_setup setup = {
+                .argv = argv, .environment = environment, .stdin_fd = core->inherited.ledger_fd};
         int error = path_program("haven-pill", program);
 
         if (!error)
@@ -103,25 +86,18 @@ static int run(struct core *core, int child_socket)
                 return error;
         snprintf(nodes, sizeof(nodes), "%zu", core->config->node_count);
         snprintf(self, sizeof(self), "%d", core->self);
-        return child_start(&setup, &core->pill);
+        return supervised_start(&core->pill, &setup);
 }
 
 static void start(struct core *core)
 {
-        int pair[2], error;
+        int error = run(core);
 
-        if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) == -1) {
-                error = -errno;
-        } else {
-                core->pill_socket = pair[0];
-                error = run(core, pair[1]);
-                close(pair[1]);
-        }
         if (error) {
                 log_error(
                         "pill: haven-pill, which watches the shared disk for fencing requests, cannot be started: %s",
                         strerror(-error));
-                forget(core);
+                supervised_restart_later(&core->pill);
                 return;
         }
         send_keys(core);
@@ -129,10 +105,7 @@ static void start(struct core *core)
 
 static void stop(struct core *core)
 {
-        if (core->pill)
-                child_forget(core->pill, 2000); /* haven-pill exits when its socket is closed. */
-        forget(core);
-        core->pill_due = INSTANT_LONG_AGO;
+        supervised_stop(&core->pill, 2000); /* haven-pill exits when its socket is closed. */
 }
 
 /* Reads haven-pill's report of a received pill, if there is one, logs an event and wakes the supervisor. This
@@ -142,7 +115,7 @@ static void hear(struct core *core)
 {
         uint8_t from;
 
-        if (recv(core->pill_socket, &from, sizeof(from), MSG_DONTWAIT) != (ssize_t)sizeof(from))
+        if (supervised_receive(&core->pill, &from, sizeof(from), 0) != sizeof(from))
                 return;
         core_tell(
                 core, "fence", CODE_POISON_PILL, core->config->node[core->self].name, ALERT_DOWN,
@@ -157,13 +130,13 @@ void core_pill_turn(struct core *core)
 
         if (!device)
                 device = "";
-        if (core->pill && strcmp(core->pill_device, device) != 0)
+        if (core->pill.running && strcmp(core->pill_device, device) != 0)
                 stop(core);
-        if (core->pill) {
+        if (core->pill.running) {
                 hear(core);
                 return;
         }
-        if (!device[0] || !core_numbered(core) || !instant_reached(instant_now(), core->pill_due))
+        if (!device[0] || !core_numbered(core) || !supervised_may_start(&core->pill))
                 return;
         text_copy(core->pill_device, sizeof(core->pill_device), device);
         start(core);
@@ -178,10 +151,13 @@ int core_pill_open(struct core *core, const struct keyring *keys)
 
         if (error)
                 return error;
-        core->pill_socket = -1;
         core_disk_keys(core, keys, &core->pill_keys);
         reset_if_taken(core, mark);
-        return 0;
+        const struct supervised_setup helper = {.loop = core->loop,
+                                                .backoff = {.first = PILL_RETRY, .max = PILL_RETRY},
+                                                .on_exit = on_exit_of,
+                                                .user = core};
+        return supervised_init(&core->pill, &helper);
 }
 
 void core_pill_keys(struct core *core, const struct keyring *keys)
@@ -193,7 +169,7 @@ void core_pill_keys(struct core *core, const struct keyring *keys)
 
 void core_pill_close(struct core *core)
 {
-        if (core->pill)
-                stop(core);
+        stop(core);
+        supervised_done(&core->pill);
         sodium_memzero(&core->pill_keys, sizeof(core->pill_keys));
 }

@@ -5,15 +5,12 @@
 #include "base/duration.h"
 #include "base/log.h"
 #include "base/text.h"
-#include "child/child.h"
+#include "child/supervised.h"
 #include "core/problems.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 #define RETRY_FIRST  span_ms(50)
 #define RETRY_MAX    span_s(20)
@@ -37,17 +34,13 @@ static const struct problem_type web_server_failed = {
 };
 
 struct web_way {
-        struct child *child; /* haven-web, or NULL if it is not running */
-        int life;            /* socket for the reports of haven-web (web/lifecycle.h), or -1 */
-        pid_t predecessor;   /* a replaced haven-web, which serves until its successor listens */
+        struct supervised helper; /* haven-web, which sends reports (web/lifecycle.h) */
+        pid_t predecessor;        /* a replaced haven-web, which serves until its successor listens */
         instant predecessor_until;
-        instant started;
-        instant due; /* earliest time to restart haven-web */
         /* the configuration with which `words` was last compared; a different pointer means that a reload has
          * happened */
         const struct config *config;
         char *words; /* arguments of the running haven-web, one per line */
-        span retry;  /* the latest restart delay; zero once haven-web is stable */
         instant examined;
         span silent;                     /* time since the latest report, excluding pauses of haven-core */
         bool healthy;                    /* the latest report of the running haven-web was "ok" */
@@ -57,21 +50,18 @@ struct web_way {
 
 static void forget(struct web_way *w)
 {
-        if (w->life != -1)
-                close(w->life);
-        w->life = -1;
-        w->child = NULL;
         w->silent = SPAN_ZERO;
         w->healthy = false;
         w->error[0] = '\0';
 }
 
-static void read_reports(struct web_way *w)
+static void read_reports(void *user)
 {
+        struct web_way *w = user;
         char text[PROBLEM_TEXT_SIZE];
-        ssize_t n;
+        size_t n;
 
-        for (int i = 0; i < 16 && (n = recv(w->life, text, sizeof(text) - 1, MSG_DONTWAIT)) > 0; i++) {
+        for (int i = 0; i < 16 && (n = supervised_receive(&w->helper, text, sizeof(text) - 1, 0)) > 0; i++) {
                 text[n] = '\0';
                 w->silent = SPAN_ZERO;
                 w->healthy = strcmp(text, "ok") == 0;
@@ -85,10 +75,9 @@ static void restart_later(struct web_way *w, const char *what, const char *why)
 
         text_format(w->failure, sizeof(w->failure), "haven-web %s: %s", what, why);
         forget(w);
-        w->retry = span_min(span_max(span_times(w->retry, 2), RETRY_FIRST), RETRY_MAX);
-        w->due = instant_add(instant_now(), w->retry);
+        span retry = supervised_restart_later(&w->helper);
         log_warning("web: the dashboard server %s; restarting it in %s", w->failure,
-                    duration_readable(w->retry, delay));
+                    duration_readable(retry, delay));
 }
 
 static void on_exit_of(void *user, int status)
@@ -96,7 +85,6 @@ static void on_exit_of(void *user, int status)
         struct web_way *w = user;
         char how[CHILD_STATUS_TEXT];
 
-        read_reports(w);
         restart_later(w, "exited", w->error[0] ? w->error : child_status_format(status, how));
 }
 
@@ -184,7 +172,7 @@ static char *join(const struct words *w)
         return text;
 }
 
-static int run(struct core *core, struct web_way *w, int child_end)
+static int run(struct core *core, struct web_way *w)
 {
         static char *environment[] = {NULL};
         struct words words = {0};
@@ -197,29 +185,15 @@ static int run(struct core *core, struct web_way *w, int child_end)
         words.word[0] = program;
         free(w->words);
         w->words = join(&words);
-        const struct child_setup setup = {.loop = core->loop,
-                                          .argv = words.word,
-                                          .environment = environment,
-                                          .stdin_fd = -1,
-                                          .extra_fd = child_end,
-                                          .on_exit = on_exit_of,
-                                          .user = w};
-        return child_start(&setup, &w->child);
+        const struct child_setup setup = {.argv = words.word, .environment = environment, .stdin_fd = -1};
+        return supervised_start(&w->helper, &setup);
 }
 
 static void start(struct core *core, struct web_way *w)
 {
-        int pair[2], error;
+        int error = run(core, w);
 
-        if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, pair) == -1) {
-                error = -errno;
-        } else {
-                w->life = pair[0];
-                error = run(core, w, pair[1]);
-                close(pair[1]);
-        }
         w->config = core->config;
-        w->started = instant_now();
         if (error)
                 restart_later(w, "cannot be started", strerror(-error));
 }
@@ -228,16 +202,14 @@ static void start(struct core *core, struct web_way *w)
  * the new one listens. */
 static void stop(struct web_way *w, bool replaced)
 {
-        if (w->child && !replaced)
-                (void)send(w->life, "q", 1, MSG_DONTWAIT | MSG_NOSIGNAL);
-        if (w->child && replaced) {
-                w->predecessor = child_pid(w->child);
+        if (!replaced)
+                (void)supervised_send(&w->helper, "q", 1);
+        if (w->helper.running && replaced) {
+                w->predecessor = supervised_pid(&w->helper);
                 w->predecessor_until = instant_add(instant_now(), span_ms(HANDOVER_MS));
         }
-        if (w->child)
-                child_forget(w->child, replaced ? HANDOVER_MS : 1000);
+        supervised_stop(&w->helper, replaced ? HANDOVER_MS : 1000);
         forget(w);
-        w->due = INSTANT_LONG_AGO;
 }
 
 /* Returns whether the running haven-web has the configured settings. Most reloads do not change them, and
@@ -256,22 +228,35 @@ static bool is_as_wanted(const struct core *core, struct web_way *w)
         return same;
 }
 
+static struct web_way *web_new(uv_loop_t *loop)
+{
+        struct web_way *w = calloc(1, sizeof(*w));
+        const struct supervised_setup helper = {.loop = loop,
+                                                .backoff = {.first = RETRY_FIRST, .max = RETRY_MAX},
+                                                .on_drain = read_reports,
+                                                .on_exit = on_exit_of,
+                                                .user = w};
+
+        if (w && supervised_init(&w->helper, &helper) == 0)
+                return w;
+        free(w);
+        return NULL;
+}
+
 void core_web_turn(struct core *core)
 {
         bool wanted = core->config->web.present;
 
         if (core->exiting || (!core->web && !wanted))
                 return;
-        if (!core->web) {
-                core->web = calloc(1, sizeof(*core->web));
-                if (!core->web)
-                        return;
-                core->web->life = -1;
-        }
-        if (core->web->child && (!wanted || !is_as_wanted(core, core->web)))
+        if (!core->web)
+                core->web = web_new(core->loop);
+        if (!core->web)
+                return;
+        if (core->web->helper.running && (!wanted || !is_as_wanted(core, core->web)))
                 stop(core->web, wanted);
-        if (wanted && !core->web->child &&
-            (core->web->config != core->config || instant_reached(instant_now(), core->web->due)))
+        if (wanted && !core->web->helper.running &&
+            (core->web->config != core->config || supervised_may_start(&core->web->helper)))
                 start(core, core->web);
         if (!wanted)
                 core->web->failure[0] = '\0';
@@ -279,13 +264,13 @@ void core_web_turn(struct core *core)
 
 static void examine(struct web_way *w, instant now)
 {
-        span uptime = span_between(w->started, now);
+        span uptime = span_between(w->helper.started, now);
 
         w->silent = span_add(w->silent, span_min(span_between(w->examined, now), span_s(2)));
         w->examined = now;
         read_reports(w);
         if (w->silent.us > HUNG_AFTER.us) {
-                child_forget(w->child, 0);
+                supervised_stop(&w->helper, 0);
                 restart_later(w, "was killed", "it had not responded for 20 s");
         } else if (w->error[0]) {
                 text_format(w->failure, sizeof(w->failure), "haven-web %s", w->error);
@@ -293,7 +278,7 @@ static void examine(struct web_way *w, instant now)
                         stop(w, true);
         } else if (w->healthy && uptime.us > STABLE_AFTER.us) {
                 w->failure[0] = '\0';
-                w->retry = SPAN_ZERO;
+                supervised_set_delay(&w->helper, SPAN_ZERO);
         }
 }
 
@@ -304,7 +289,7 @@ void core_web_problems(struct core *core, const struct problem_sink *to)
 
         if (!w)
                 return;
-        if (w->child)
+        if (w->helper.running)
                 examine(w, to->now);
         about.object = "process haven-web";
         if (w->failure[0])
@@ -315,7 +300,7 @@ bool core_web_is(const struct core *core, pid_t pid)
 {
         const struct web_way *w = core->web;
 
-        return w && ((w->child && child_pid(w->child) == pid) ||
+        return w && ((w->helper.running && supervised_pid(&w->helper) == pid) ||
                      (w->predecessor == pid && instant_before(instant_now(), w->predecessor_until)));
 }
 

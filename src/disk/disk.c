@@ -4,8 +4,7 @@
 
 #include "base/duration.h"
 #include "base/text.h"
-#include "child/child.h"
-#include "child/talk.h"
+#include "child/supervised.h"
 #include "disk/exchange.h"
 #include "disk/fault.h"
 
@@ -16,11 +15,10 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
-#include <sys/socket.h>
 #include <time.h>
 #include <unistd.h>
 
-#define RETRY_MS     1000 /* Delay before haven-disk is restarted. */
+#define RETRY        span_s(1) /* Delay before haven-disk is restarted. */
 #define LEAVE_MS     60000
 #define SLOW_TICK_MS 250 /* How often a running operation is checked for a hang. */
 /* If a disk operation takes longer than this, the disk is reported to the operator as not responding. The
@@ -41,8 +39,7 @@ struct disk {
         struct disk_voter voter;
 
         enum disk_phase phase;
-        struct child *child;
-        struct child_talk talk; /* Socket to haven-disk. */
+        struct supervised helper; /* haven-disk. */
         uv_timer_t *timer;
         uint32_t number; /* Sequence number of the current or last operation. */
         instant began;   /* Start time of that operation, or of the process. */
@@ -65,7 +62,6 @@ struct disk {
         instant mail_due; /* Packets wait until this time, so that a burst becomes one write. */
 };
 
-static void process_start(struct disk *d);
 static void settle(struct disk *d);
 
 static void set_state(struct disk *d, enum disk_fault fault, const char *text)
@@ -85,19 +81,14 @@ static void set_state(struct disk *d, enum disk_fault fault, const char *text)
 
 static void process_forget(struct disk *d)
 {
-        child_talk_close(&d->talk);
+        uv_timer_stop(d->timer);
         d->phase = DISK_ABSENT;
         d->number++;
 }
 
 static void on_timer(uv_timer_t *timer)
 {
-        struct disk *d = timer->data;
-
-        if (d->phase == DISK_ABSENT)
-                process_start(d);
-        else
-                settle(d);
+        settle(timer->data);
 }
 
 static void wait_ms(struct disk *d, uint64_t ms)
@@ -110,7 +101,6 @@ static void on_exit_of(void *user, int status)
         struct disk *d = user;
         char how[CHILD_STATUS_TEXT], text[CHILD_STATUS_TEXT + 96];
 
-        d->child = NULL;
         bool refused = d->phase == DISK_STARTING && d->x->why[0];
         process_forget(d);
         if (!refused) {
@@ -120,43 +110,25 @@ static void on_exit_of(void *user, int status)
                         child_status_format(status, how));
                 set_state(d, DISK_FAULT_ACCESS, text);
         }
-        wait_ms(d, RETRY_MS);
+        supervised_restart_later(&d->helper);
 }
 
-static void on_socket(uv_poll_t *poll, int status, int events);
-
-static int process_run(struct disk *d, int child_socket)
+static int process_run(struct disk *d)
 {
         char nodes[8], self[8];
         char *argv[] = {d->program, d->device, d->lock, d->cluster, nodes, self, NULL};
         char *environment[] = {NULL};
-        struct child_setup setup = {.loop = d->setup.loop,
-                                    .argv = argv,
-                                    .environment = environment,
-                                    .stdin_fd = d->memory,
-                                    .extra_fd = child_socket,
-                                    .on_exit = on_exit_of,
-                                    .user = d};
+        struct child_setup setup = {.argv = argv, .environment = environment, .stdin_fd = d->memory};
 
         snprintf(nodes, sizeof(nodes), "%u", d->setup.node_count);
         snprintf(self, sizeof(self), "%u", d->setup.self);
-        return child_start(&setup, &d->child);
+        return supervised_start(&d->helper, &setup);
 }
 
-static int process_open(struct disk *d)
+static void process_start(void *user)
 {
-        int child_end;
-        int error = child_talk_open(&d->talk, d->setup.loop, on_socket, d, &child_end);
+        struct disk *d = user;
 
-        if (error)
-                return error;
-        error = process_run(d, child_end);
-        close(child_end);
-        return error;
-}
-
-static void process_start(struct disk *d)
-{
         d->x->why[0] = '\0';
         d->x->test_error = 0;
         d->phase = DISK_STARTING;
@@ -164,7 +136,7 @@ static void process_start(struct disk *d)
         /* Reset the voter, to discard any operation that the previous process did not finish. */
         disk_voter_init(&d->voter, d->setup.self, d->setup.node_count, d->setup.writer, d->setup.interval,
                         d->began);
-        int error = process_open(d);
+        int error = process_run(d);
         if (!error)
                 return;
         process_forget(d);
@@ -174,7 +146,7 @@ static void process_start(struct disk *d)
                 "is unavailable, because haven cannot start its helper process haven-disk: %s; check haven's installation and the free memory",
                 strerror(-error));
         set_state(d, DISK_FAULT_ACCESS, text);
-        wait_ms(d, RETRY_MS);
+        supervised_restart_later(&d->helper);
 }
 
 /* --- Disk operations --- */
@@ -229,7 +201,7 @@ static bool operation_begin(struct disk *d)
         d->x->test_write = !op.write && !d->wrote_mail && !d->vote_needed && d->voter.usable &&
                            d->voter.op.question.ask == ARBITER_NOTHING &&
                            instant_reached(now, d->write_test_due);
-        if (send(d->talk.socket, &d->number, sizeof(d->number), MSG_NOSIGNAL) == -1)
+        if (supervised_send(&d->helper, &d->number, sizeof(d->number)) != 0)
                 return false; /* haven-disk has exited; on_exit_of() handles that. */
         return true;
 }
@@ -413,17 +385,15 @@ static void on_word(struct disk *d, const struct exchange_word *word)
         }
 }
 
-static void on_socket(uv_poll_t *poll, int status, int events)
+static void on_socket(void *user, int events)
 {
-        struct disk *d = poll->data;
+        struct disk *d = user;
         struct exchange_word word;
 
-        ssize_t n = recv(d->talk.socket, &word, sizeof(word), MSG_DONTWAIT);
-        if (n == 0 || (n == -1 && errno != EAGAIN && errno != EINTR)) {
-                uv_poll_stop(poll); /* haven-disk has exited; on_exit_of() handles that. */
-                return;
-        }
-        if (n == (ssize_t)sizeof(word))
+        size_t n = supervised_receive(&d->helper, &word, sizeof(word), 0);
+        if (d->helper.socket == -1)
+                return; /* haven-disk has exited; on_exit_of() handles that. */
+        if (n == sizeof(word))
                 on_word(d, &word);
         settle(d);
 }
@@ -437,6 +407,16 @@ static void on_timer_closed(uv_handle_t *handle)
 
 static int allocate(struct disk *d, uv_loop_t *loop)
 {
+        const struct supervised_setup helper = {.loop = loop,
+                                                .backoff = {.first = RETRY, .max = RETRY},
+                                                .on_socket = on_socket,
+                                                .on_exit = on_exit_of,
+                                                .on_restart = process_start,
+                                                .user = d};
+        int error = supervised_init(&d->helper, &helper);
+
+        if (error)
+                return error;
         d->memory = memfd_create("haven-disk", MFD_CLOEXEC);
         if (d->memory == -1 || ftruncate(d->memory, sizeof(*d->x)) == -1)
                 return -errno;
@@ -457,7 +437,6 @@ int disk_new(const struct disk_setup *setup, struct disk **ret_disk)
         if (!d)
                 return -ENOMEM;
         d->setup = *setup;
-        d->talk = CHILD_TALK_NONE;
         d->memory = -1;
         d->x = MAP_FAILED;
         text_copy(d->program, sizeof(d->program), setup->program);
@@ -493,9 +472,8 @@ void disk_free(struct disk *d)
 {
         if (!d)
                 return;
-        if (d->child)
-                child_forget(d->child, LEAVE_MS); /* haven-disk exits when its socket is closed. */
-        process_forget(d);
+        supervised_stop(&d->helper, LEAVE_MS); /* haven-disk exits when its socket is closed. */
+        supervised_done(&d->helper);
         if (d->timer)
                 uv_close((uv_handle_t *)d->timer, on_timer_closed);
         if (d->x != MAP_FAILED)

@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/redact.h"
 #include "base/text.h"
+#include "child/environment.h"
 #include "monitor/packet.h"
 
 #include <assert.h>
@@ -13,44 +14,17 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/socket.h>
-#include <unistd.h>
 
 /* haven-checker is killed as hung if it sends no packet for this many timer ticks (CHECKER_TICK_MS). */
 #define SILENT_TICKS_MAX 4
 #define LEAVE_MS         1000 /* Time that the process has to exit after its socket is closed. */
 #define CHECKS_IN_A_TURN 64
 
-static const span retry_least = {100 * 1000};
-static const span retry_most = {10 * 1000 * 1000};
-/* If the process ran at least this long before it exited, the restart delay returns to `retry_least`. */
-static const span lived_well = {60 * 1000 * 1000};
+#define BACKOFF                                                                                              \
+        ((struct supervised_backoff){.first = span_ms(100), .max = span_s(10), .reset_after = span_s(60)})
 
-/* The socket to one haven-checker process. It is freed one event loop iteration after it is closed. */
-struct link {
-        uv_poll_t poll;
-        struct checker *checker;
-        int fd;
-};
-
-static void on_socket(uv_poll_t *poll, int status, int events);
 static void on_timer(uv_timer_t *timer);
 static void checker_settle(struct checker *c);
-
-static void on_link_closed(uv_handle_t *handle)
-{
-        free(handle->data);
-}
-
-static void link_close(struct checker *c)
-{
-        if (c->link == NULL)
-                return;
-        uv_poll_stop(&c->link->poll);
-        close(c->link->fd);
-        uv_close((uv_handle_t *)&c->link->poll, on_link_closed);
-        c->link = NULL;
-}
 
 static void past_free(struct outcome *past)
 {
@@ -131,7 +105,7 @@ static void forget_stopping(struct checker *c)
 /* Sets all checks to unknown because no process runs them. The next process starts without their history. */
 static void all_unknown(struct checker *c, int error)
 {
-        bool hopeless = c->retry_after.us == retry_most.us;
+        bool hopeless = supervised_next_delay(&c->helper).us == BACKOFF.max.us;
         instant now = instant_now();
         struct wanted *w;
 
@@ -154,14 +128,12 @@ static void all_unknown(struct checker *c, int error)
 static void process_lost(struct checker *c, const char *why, int error)
 {
         char wait[DURATION_TEXT];
+        span delay = supervised_restart_later(&c->helper);
 
-        if (instant_reached(instant_now(), instant_add(c->born, lived_well)))
-                c->retry_after = retry_least;
         log_error(
                 "checker: %s; haven restarts the haven-checker process in %s; until then, health check results are unknown",
-                why, duration_readable(c->retry_after, wait));
-        uv_timer_start(c->timer, on_timer, (uint64_t)span_to_ms(c->retry_after), 0);
-        c->retry_after = span_min(span_times(c->retry_after, 2), retry_most);
+                why, duration_readable(delay, wait));
+        uv_timer_stop(c->timer);
         forget_stopping(c);
         all_unknown(c, error);
 }
@@ -179,8 +151,6 @@ static void on_child_exit(void *user, int status)
         struct checker *c = user;
         char how[CHILD_STATUS_TEXT], why[CHILD_STATUS_TEXT + 32];
 
-        c->child = NULL;
-        link_close(c);
         if (child_status_error(status)) {
                 not_run(c, child_status_error(status));
                 return;
@@ -191,81 +161,40 @@ static void on_child_exit(void *user, int status)
 
 static void process_kill(struct checker *c, const char *why)
 {
-        child_forget(c->child, 0);
-        c->child = NULL;
-        link_close(c);
+        supervised_stop(&c->helper, 0);
         process_lost(c, why, 0);
-}
-
-/* Creates the socket pair, registers haven-core's end with the event loop, and returns the other end in
- * `ret_child_fd`. */
-static int link_open(struct checker *c, int *ret_child_fd)
-{
-        struct link *link = calloc(1, sizeof(*link));
-        int fd[2], r;
-
-        if (link == NULL)
-                return -ENOMEM;
-        if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC | SOCK_NONBLOCK, 0, fd) == -1) {
-                r = -errno;
-                free(link);
-                return r;
-        }
-        link->checker = c;
-        link->fd = fd[0];
-        r = uv_poll_init(c->loop, &link->poll, fd[0]);
-        if (r != 0) {
-                close(fd[0]);
-                close(fd[1]);
-                free(link);
-                return r;
-        }
-        link->poll.data = link;
-        c->link = link;
-        *ret_child_fd = fd[1];
-        return 0;
 }
 
 static void process_start(struct checker *c)
 {
         char *argv[] = {c->program, c->owner != NULL ? CHECKER_AS_USERS : NULL, NULL};
-        char *environment[] = {"PATH=/usr/bin:/bin", NULL};
-        struct child_setup setup = {.loop = c->loop,
-                                    .argv = argv,
-                                    .environment = environment,
-                                    .stdin_fd = -1,
-                                    .on_exit = on_child_exit,
-                                    .user = c};
-        int r = link_open(c, &setup.extra_fd);
+        char *environment[] = {CHILD_PATH_VARIABLE, NULL};
+        struct child_setup setup = {.argv = argv, .environment = environment, .stdin_fd = -1};
+        int r = supervised_start(&c->helper, &setup);
 
-        c->born = instant_now();
-        if (r == 0) {
-                r = child_start(&setup, &c->child);
-                close(setup.extra_fd);
-        }
         if (r != 0) {
-                link_close(c);
                 not_run(c, -r);
                 return;
         }
         c->untold = 0;
         c->silent_ticks = 0;
         uv_timer_start(c->timer, on_timer, c->tick_ms, c->tick_ms);
-        uv_poll_start(&c->link->poll, UV_READABLE | UV_WRITABLE, on_socket);
+        supervised_poll_writable(&c->helper, true);
 }
 
 static void on_timer(uv_timer_t *timer)
 {
         struct checker *c = timer->data;
 
-        if (c->child == NULL) {
-                uv_timer_stop(timer);
-                checker_settle(c);
-        } else if (++c->silent_ticks >= SILENT_TICKS_MAX) {
+        if (++c->silent_ticks >= SILENT_TICKS_MAX)
                 process_kill(c, "haven-checker hung and was killed");
-        } else {
+        else
                 saved_renew(c);
-        }
+}
+
+static void on_restart(void *user)
+{
+        checker_settle(user);
 }
 
 /* Sends a packet. Returns false if the socket is full or broken. A broken socket is handled when the exit of
@@ -275,7 +204,7 @@ static bool tell(struct checker *c, const struct packet *p)
         uint8_t bytes[PACKET_MAX];
         size_t n = checker_packet_encode(p, bytes);
 
-        return send(c->link->fd, bytes, n, MSG_DONTWAIT | MSG_NOSIGNAL) != -1;
+        return supervised_send(&c->helper, bytes, n) == 0;
 }
 
 /* Sends the pending STOP and START packets. Returns true if all were sent. */
@@ -319,16 +248,14 @@ static void checker_settle(struct checker *c)
 {
         if (c->wanted.count == 0) {
                 forget_stopping(c);
-                link_close(c); /* haven-checker exits on EOF. */
-                if (c->child != NULL)
-                        child_forget(c->child, LEAVE_MS);
-                c->child = NULL;
+                supervised_stop(&c->helper, LEAVE_MS); /* haven-checker exits on EOF. */
+                supervised_cancel_restart(&c->helper);
                 uv_timer_stop(c->timer);
                 return;
         }
-        if (c->child != NULL)
-                uv_poll_start(&c->link->poll, UV_READABLE | UV_WRITABLE, on_socket);
-        else if (!uv_is_active((uv_handle_t *)c->timer))
+        if (c->helper.running)
+                supervised_poll_writable(&c->helper, true);
+        else if (supervised_may_start(&c->helper))
                 process_start(c);
 }
 
@@ -379,34 +306,30 @@ static void take_steady(struct checker *c, const struct steady *s)
 }
 
 /* Processes a packet and returns the number of checks that it covers, at least 1. */
-static int take_packet(struct checker *c, const struct link *link, const struct packet *p)
+static int take_packet(struct checker *c, unsigned connection, const struct packet *p)
 {
         if (p->type == PACKET_REPORT)
                 take_report(c, p);
-        for (size_t i = 0; i < p->steady_count && c->link == link; i++)
+        for (size_t i = 0; i < p->steady_count && c->helper.generation == connection; i++)
                 take_steady(c, &p->steady[i]);
         return p->steady_count > 0 ? (int)p->steady_count : 1;
 }
 
-static void on_socket(uv_poll_t *poll, int status, int events)
+static void on_socket(void *user, int events)
 {
-        struct link *link = poll->data;
-        struct checker *c = link->checker;
+        struct checker *c = user;
+        unsigned connection = c->helper.generation;
         uint8_t bytes[PACKET_MAX];
         struct packet p;
 
         if ((events & UV_WRITABLE) != 0 && tell_all(c))
-                uv_poll_start(poll, UV_READABLE, on_socket);
+                supervised_poll_writable(&c->helper, false);
         for (int checks = 0; checks < CHECKS_IN_A_TURN;) {
-                ssize_t n = recv(link->fd, bytes, sizeof(bytes), MSG_DONTWAIT);
+                size_t n = supervised_receive(&c->helper, bytes, sizeof(bytes), 0);
 
-                if (n == -1 && (errno == EAGAIN || errno == EINTR))
+                if (n == 0)
                         return;
-                if (n <= 0) { /* The process is exiting; on_child_exit() reports why. */
-                        uv_poll_stop(poll);
-                        return;
-                }
-                if (checker_packet_decode(bytes, (size_t)n, &p) != 0 || !report_possible(&p, instant_now())) {
+                if (checker_packet_decode(bytes, n, &p) != 0 || !report_possible(&p, instant_now())) {
                         process_kill(
                                 c,
                                 "the health check process haven-checker sent an invalid report and was killed");
@@ -415,8 +338,8 @@ static void on_socket(uv_poll_t *poll, int status, int events)
                 c->silent_ticks = 0;
                 if (p.type == PACKET_REPORT)
                         redact(p.said);
-                checks += take_packet(c, link, &p);
-                if (c->link != link)
+                checks += take_packet(c, connection, &p);
+                if (c->helper.generation != connection)
                         return; /* `on_result` has stopped the last check. */
         }
 }
@@ -425,13 +348,21 @@ int checker_new(uv_loop_t *loop, const char *program, check_result_fn *on_result
                 struct checker **ret_checker)
 {
         struct checker *c = calloc(1, sizeof(*c));
+        const struct supervised_setup helper = {.loop = loop,
+                                                .backoff = BACKOFF,
+                                                .child_socket_nonblocking = true,
+                                                .on_socket = on_socket,
+                                                .on_exit = on_child_exit,
+                                                .on_restart = on_restart,
+                                                .user = c};
 
         if (c == NULL)
                 return -ENOMEM;
         c->timer = calloc(1, sizeof(*c->timer));
         c->keep_timer = calloc(1, sizeof(*c->keep_timer));
         if (c->timer == NULL || c->keep_timer == NULL ||
-            !text_copy(c->program, sizeof(c->program), program)) {
+            !text_copy(c->program, sizeof(c->program), program) ||
+            supervised_init(&c->helper, &helper) != 0) {
                 free(c->timer);
                 free(c->keep_timer);
                 free(c);
@@ -445,7 +376,6 @@ int checker_new(uv_loop_t *loop, const char *program, check_result_fn *on_result
         c->on_result = on_result;
         c->user = user;
         c->untold = UINT32_MAX;
-        c->retry_after = retry_least;
         *ret_checker = c;
         return 0;
 }
@@ -466,10 +396,9 @@ void checker_free(struct checker *c)
         checker_free(c->as_users);
         for (uint32_t id = 0; (w = table_next(&c->wanted, &id)) != NULL;)
                 wanted_free(table_take(&c->wanted, id));
-        if (c->child != NULL)
-                child_forget(c->child, 0);
-        c->child = NULL;
+        supervised_stop(&c->helper, 0);
         checker_settle(c);
+        supervised_done(&c->helper);
         saved_free(c);
         table_done(&c->wanted);
         table_done(&c->stopping);
@@ -605,7 +534,7 @@ static void stop_in(struct checker *c, uint32_t id)
         saved_due(c);
         /* Queue a STOP packet only if a running haven-checker knows the check. If `stopping` has no room, the
          * packet is omitted. That is safe, because reports about a stopped check are ignored. */
-        if (c->child == NULL || !w->there || table_put(&c->stopping, id, w) != 0)
+        if (!c->helper.running || !w->there || table_put(&c->stopping, id, w) != 0)
                 wanted_free(w);
         checker_settle(c);
 }
@@ -664,5 +593,5 @@ bool checker_result(const struct checker *c, uint32_t id, struct check_result *r
 
 int checker_pid(const struct checker *c)
 {
-        return c->child == NULL ? 0 : child_pid(c->child);
+        return supervised_pid(&c->helper);
 }

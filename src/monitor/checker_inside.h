@@ -1,7 +1,7 @@
 /* Internal data structures of haven-core's checker interface, shared by checker.c and checker_saved.c. */
 #pragma once
 
-#include "child/child.h"
+#include "child/supervised.h"
 #include "monitor/checker.h"
 #include "monitor/table.h"
 
@@ -52,17 +52,11 @@ struct checker {
          * checker. */
         struct checker *owner;
 
-        /* The haven-checker process. `child` is NULL if none is running. */
-        struct child *child;
-        struct link *link;
-        instant born;
+        struct supervised helper; /* The haven-checker process. */
         int silent_ticks;
         uint64_t tick_ms; /* CHECKER_TICK_MS, except in tests. */
 
-        /* While the process runs, this timer detects a hang. After the process has exited, it delays the
-         * restart. */
-        uv_timer_t *timer;
-        span retry_after; /* Restart delay, which doubles after each failure. */
+        uv_timer_t *timer; /* Detects a hang while the process runs. */
 
         char keep_path[512];    /* Path from checker_keep(), or empty. */
         uv_timer_t *keep_timer; /* Runs while there are unsaved changes. */
