@@ -5,6 +5,8 @@
  * The trial detects an invalid configuration, a state that needs a later release, or a program that does not
  * start, while the running processes continue to serve. This file contains both sides: the running haven-core
  * starts the trial, and the new haven-core performs it in core_rehearse(). */
+#include "base/text.h"
+#include "child/child.h"
 #include "core/core.h"
 #include "director/director.h"
 
@@ -20,12 +22,12 @@
 struct rehearsal {
         struct core *core;
         struct api_reply *reply;
-        uv_process_t process;
-        uv_pipe_t words; /* the trial's standard error */
+        struct child *child; /* valid until `ended` is set */
+        uv_pipe_t words;     /* the trial's standard error */
         uv_timer_t patience;
         int open; /* number of libuv handles that are not closed yet */
         bool ended, late;
-        int64_t status;
+        int status;
         char text[1024];
         size_t n;
 };
@@ -65,7 +67,6 @@ static void conclude(struct rehearsal *r)
         if (r->status == 0)
                 inheritance_say(&r->core->inherited, SAY_RESTART);
         uv_close((uv_handle_t *)&r->patience, on_closed);
-        uv_close((uv_handle_t *)&r->process, on_closed);
         uv_close((uv_handle_t *)&r->words, on_closed);
 }
 
@@ -90,12 +91,22 @@ static void on_words(uv_stream_t *stream, ssize_t n, const uv_buf_t *buffer)
         conclude(r);
 }
 
-static void on_end(uv_process_t *process, int64_t status, int signal)
+static void fail_to_start(struct rehearsal *r, int error)
 {
-        struct rehearsal *r = process->data;
+        r->ended = true;
+        r->status = 1;
+        r->n = text_format(r->text, sizeof(r->text), "cannot run %s: %s", r->core->inherited.program,
+                           strerror(error));
+}
+
+static void on_end(void *user, int status)
+{
+        struct rehearsal *r = user;
 
         r->ended = true;
-        r->status = signal ? 128 + signal : status;
+        r->status = status;
+        if (child_status_error(status))
+                fail_to_start(r, child_status_error(status));
         uv_timer_stop(&r->patience);
         conclude(r);
 }
@@ -105,7 +116,7 @@ static void on_late(uv_timer_t *timer)
         struct rehearsal *r = timer->data;
 
         r->late = true;
-        uv_process_kill(&r->process, SIGKILL);
+        child_signal(r->child, SIGKILL);
 }
 
 /* Passes the names of the groups that run on this node to the trial, in an environment variable. A "*" marks
@@ -146,10 +157,51 @@ static void tell_alone(const struct core *core)
                 setenv(INHERIT_ALONE, "1", 1);
 }
 
-void core_restart(struct core *core, struct api_reply *reply)
+static int spawn_trial(struct rehearsal *r, int error_fd)
 {
+        struct core *core = r->core;
         char *argv[OPTIONS_ARGV];
         struct options options = core->options;
+
+        options.ledger_layout = core->inherited.ledger->version;
+        options_argv(&options, core->inherited.program, argv);
+        tell_held(core);
+        tell_copies(core);
+        tell_alone(core);
+        const struct child_setup setup = {.loop = core->loop,
+                                          .argv = argv,
+                                          .environment = environ,
+                                          .stdin_fd = -1,
+                                          .output_fd = error_fd,
+                                          .discard_stdout = true,
+                                          .extra_fd = -1,
+                                          .on_exit = on_end,
+                                          .user = r};
+        int error = child_start(&setup, &r->child); /* The call copies the environment. */
+        unsetenv(INHERIT_HELD);
+        unsetenv(INHERIT_COPIES);
+        unsetenv(INHERIT_ALONE);
+        return error;
+}
+
+/* Starts the trial with its standard error connected to `words`. Returns 0 or a negative errno. */
+static int start_trial(struct rehearsal *r)
+{
+        int ends[2];
+
+        if (pipe2(ends, O_CLOEXEC) == -1)
+                return -errno;
+        int error = uv_pipe_open(&r->words, ends[0]);
+        if (error)
+                close(ends[0]);
+        else
+                error = spawn_trial(r, ends[1]);
+        close(ends[1]);
+        return error;
+}
+
+void core_restart(struct core *core, struct api_reply *reply)
+{
         struct rehearsal *r = core->inherited.program[0] ? calloc(1, sizeof(*r)) : NULL;
 
         if (!r) {
@@ -158,34 +210,13 @@ void core_restart(struct core *core, struct api_reply *reply)
                         "havend cannot find its own executable to restart itself; stop havend and start it again");
                 return;
         }
-        *r = (struct rehearsal){.core = core, .reply = reply, .open = 3};
-        options.ledger_layout = core->inherited.ledger->version;
-        options_argv(&options, core->inherited.program, argv);
+        *r = (struct rehearsal){.core = core, .reply = reply, .open = 2};
         uv_pipe_init(core->loop, &r->words, 0);
         uv_timer_init(core->loop, &r->patience);
-        r->process.data = r->words.data = r->patience.data = r;
-        uv_stdio_container_t stdio[] = {
-                {.flags = UV_IGNORE},
-                {.flags = UV_IGNORE},
-                {.flags = UV_CREATE_PIPE | UV_WRITABLE_PIPE, .data.stream = (uv_stream_t *)&r->words},
-        };
-        const uv_process_options_t spawn = {.exit_cb = on_end,
-                                            .file = core->inherited.program,
-                                            .args = argv,
-                                            .stdio = stdio,
-                                            .stdio_count = 3};
-        tell_held(core);
-        tell_copies(core);
-        tell_alone(core);
-        int error = uv_spawn(core->loop, &r->process, &spawn);
-        unsetenv(INHERIT_HELD);
-        unsetenv(INHERIT_COPIES);
-        unsetenv(INHERIT_ALONE);
+        r->words.data = r->patience.data = r;
+        int error = start_trial(r);
         if (error) {
-                r->ended = true;
-                r->status = 1;
-                r->n = (size_t)snprintf(r->text, sizeof(r->text), "cannot run %s: %s",
-                                        core->inherited.program, strerror(-error));
+                fail_to_start(r, -error);
                 conclude(r);
                 return;
         }
