@@ -2,8 +2,9 @@
  * programs. */
 #include "admin/admin.h"
 
-#include "agent/run.h"
 #include "base/text.h"
+#include "child/environment.h"
+#include "child/run.h"
 #include "config/tree.h"
 #include "main/alive.h"
 
@@ -176,14 +177,14 @@ struct config *havend_config(const char *run_dir, char why[static WHY_SIZE])
 
 char *program_output(char *const *argv, bool *ret_success)
 {
-        char *environment[] = {"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", NULL};
-        struct agent_run run = {.argv = argv,
+        char *environment[] = {CHILD_PATH_VARIABLE, NULL};
+        struct child_run run = {.argv = argv,
                                 .env = environment,
                                 .limit = span_s(60),
                                 .errors = true,
                                 .output = memory_new(OUTPUT_MAX, 1),
                                 .size = OUTPUT_MAX};
-        int error = agent_run(&run);
+        int error = child_run(&run);
 
         if (error || run.status == -1)
                 text_format(run.output, OUTPUT_MAX, "%s: %s\n", argv[0],

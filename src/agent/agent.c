@@ -4,6 +4,7 @@
 
 #include "base/redact.h"
 #include "base/text.h"
+#include "child/environment.h"
 
 #include <errno.h>
 #include <stdarg.h>
@@ -15,7 +16,6 @@
 
 #define ROOT     "/usr/lib/ocf"
 #define NOTES    "/run/resource-agents"
-#define PROGRAMS "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 #define REASON   "ocf-exit-reason:"
 #define FEATURES "3.16.2" /* The Pacemaker feature set that haven claims; some agents check it. */
 #define OWN_MAX  32       /* The maximum number of variables that add_own() adds. */
@@ -71,7 +71,7 @@ static void add_own(struct list *l, const struct agent_call *call)
         const struct config_resource *r = call->resource;
         int provider = (int)strcspn(r->agent, ":");
 
-        add(l, "PATH=%s%s%s", call->tools ? call->tools : "", call->tools ? ":" : "", PROGRAMS);
+        add(l, "PATH=%s%s%s", call->tools ? call->tools : "", call->tools ? ":" : "", CHILD_SEARCH_PATH);
         if (call->tools)
                 add(l, "HA_SBIN_DIR=%s", call->tools);
         add(l, "LC_ALL=C");

@@ -2,7 +2,7 @@
  * environment variables it receives, and what its exit status means.
  *
  * The convention is the OCF resource agent API 1.1, plus the additional variables that agents expect from
- * Pacemaker. This module does not run agents; haven-core and run.h do that. */
+ * Pacemaker. This module does not run agents; haven-core and child/run.h do that. */
 #pragma once
 
 #include "base/instant.h"

@@ -10,8 +10,8 @@
  * reloadable parameters. */
 #include "agent/agent.h"
 #include "agent/meta.h"
-#include "agent/run.h"
 #include "base/privilege.h"
+#include "child/run.h"
 #include "child/sandbox.h"
 #include "config/ocf.h"
 
@@ -44,14 +44,14 @@ static json_t *describe(const char *agent, char *why)
                 return NULL;
         }
         char **environment = agent_environment(&call);
-        struct agent_run r = {.argv = (char *[]){path, (char *)call.action, NULL},
+        struct child_run r = {.argv = (char *[]){path, (char *)call.action, NULL},
                               .env = environment,
                               .limit = LIMIT,
                               .output = malloc(DESCRIPTION),
                               .size = DESCRIPTION};
         if (!r.env || !r.output)
                 abort();
-        int error = agent_run(&r);
+        int error = child_run(&r);
         if (error)
                 snprintf(why, WHY, "cannot run %s: %s", path, strerror(-error));
         else if (r.status == -1)

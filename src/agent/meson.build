@@ -1,6 +1,6 @@
 # How agents are called: the core and haven(8) know it.
-agent_lib = static_library('agent', 'agent.c', 'called.c', 'run.c', dependencies: [base, config], include_directories: inc)
-agent = declare_dependency(link_with: agent_lib, dependencies: [base, config], include_directories: inc)
+agent_lib = static_library('agent', 'agent.c', 'called.c', dependencies: [base, config], include_directories: inc)
+agent = declare_dependency(link_with: agent_lib, dependencies: [base, child_blocking, config], include_directories: inc)
 
 # The XML in which agents describe themselves is read in this program alone.
 agent_meta_lib = static_library('agent_meta', 'meta.c', dependencies: [jansson, dependency('expat')], include_directories: inc)

@@ -5,6 +5,7 @@
 #include "alert/chat.h"
 #include "base/redact.h"
 #include "base/text.h"
+#include "child/environment.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -25,7 +26,6 @@
  * itself. */
 #define GRACE         span_s(2)
 #define PROBE_TIMEOUT span_s(20)
-#define PATH          "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 struct delivery {
         char *program; /* The user's alert program, or NULL for haven-alert. */
@@ -434,7 +434,7 @@ static int start(const struct delivery_setup *s, struct call *c, struct delivery
         span patience = timeout_of(s);
 
         add_variable(c, "HOME", "/");
-        snprintf(c->variable[c->variables], VARIABLE_SIZE, "%s", PATH);
+        snprintf(c->variable[c->variables], VARIABLE_SIZE, "%s", CHILD_PATH_VARIABLE);
         c->environment[c->variables] = c->variable[c->variables];
         c->environment[++c->variables] = NULL;
         int r = child_start(&setup, &d->child);

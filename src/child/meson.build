@@ -1,6 +1,10 @@
 child_lib = static_library('child', 'account.c', 'beside.c', 'birth.c', 'child.c', 'contained.c', 'ordinary.c', 'supervised.c', dependencies: [base, uv], include_directories: inc, c_args: release)
 child = declare_dependency(link_with: child_lib, dependencies: [base, uv], include_directories: inc)
 
+# For programs that wait for their children. It does not need libuv.
+child_blocking_lib = static_library('child_blocking', 'connect.c', 'run.c', dependencies: base, include_directories: inc, c_args: release)
+child_blocking = declare_dependency(link_with: child_blocking_lib, dependencies: base, include_directories: inc)
+
 # In those of havend's programs that read what strangers say.
 sandbox_lib = static_library('sandbox', 'sandbox.c', include_directories: inc)
 

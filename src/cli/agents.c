@@ -1,7 +1,7 @@
 /* Finds, describes and runs OCF resource agents for `haven agents` and `haven check`. */
 #include "cli/agents.h"
 
-#include "agent/run.h"
+#include "child/run.h"
 #include "config/words.h"
 #include "main/paths.h"
 
@@ -88,7 +88,7 @@ json_t *agents_describe(const char *agent, char why[static AGENTS_WHY])
 
         int error = path_program("haven-agent", path);
         snprintf(root, sizeof(root), "OCF_ROOT=%s", agent_root());
-        struct agent_run run = {.argv = (char *[]){path, "describe", (char *)agent, NULL},
+        struct child_run run = {.argv = (char *[]){path, "describe", (char *)agent, NULL},
                                 .env = (char *[]){root, NULL},
                                 .limit = LIMIT,
                                 .errors = true,
@@ -96,7 +96,7 @@ json_t *agents_describe(const char *agent, char why[static AGENTS_WHY])
                                 .size = DESCRIPTION};
         if (!run.output)
                 abort();
-        error = error ? error : agent_run(&run);
+        error = error ? error : child_run(&run);
         if (error)
                 snprintf(why, AGENTS_WHY,
                          "cannot run haven-agent: %s; check that haven is installed completely",
@@ -130,7 +130,7 @@ int agents_call(const struct agent_call *c, char text[static AGENT_TEXT])
 {
         static char output[65536];
         char path[AGENT_PATH];
-        struct agent_run run = {.argv = (char *[]){path, (char *)c->action, NULL},
+        struct child_run run = {.argv = (char *[]){path, (char *)c->action, NULL},
                                 .env = agent_environment(c),
                                 .limit = c->timeout,
                                 .errors = true,
@@ -141,7 +141,7 @@ int agents_call(const struct agent_call *c, char text[static AGENT_TEXT])
         if (!run.env)
                 abort();
         agent_path(c->resource->agent, path);
-        int error = agent_run(&run);
+        int error = child_run(&run);
         for (char *const *e = run.env; *e; e++)
                 free(*e);
         free((void *)run.env);

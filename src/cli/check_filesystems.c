@@ -2,8 +2,8 @@
  * mounted on two nodes, and what its disk supports. */
 #include "cli/offline.h"
 
-#include "agent/run.h"
 #include "base/text.h"
+#include "child/run.h"
 #include "main/paths.h"
 
 #include <stdio.h>
@@ -33,12 +33,12 @@ static void print_disk(const struct config_resource *r)
         if (access(r->disk, R_OK) == -1 || path_program("haven-mount", path) != 0)
                 return;
         text_format(device, sizeof(device), "OCF_RESKEY_device=%s", r->disk);
-        struct agent_run run = {.argv = (char *[]){path, "describe", NULL},
+        struct child_run run = {.argv = (char *[]){path, "describe", NULL},
                                 .env = (char *[]){device, "OCF_RESKEY_record=none", NULL},
                                 .limit = LIMIT,
                                 .output = output,
                                 .size = sizeof(output)};
-        if (agent_run(&run) == 0 && run.status == 0)
+        if (child_run(&run) == 0 && run.status == 0)
                 printf("; %.*s", (int)strcspn(output, "\n"), output);
 }
 

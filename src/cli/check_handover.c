@@ -2,8 +2,9 @@
  * this machine. */
 #include "cli/offline.h"
 
-#include "agent/run.h"
 #include "base/text.h"
+#include "child/environment.h"
+#include "child/run.h"
 #include "data/configure.h"
 #include "main/paths.h"
 
@@ -35,7 +36,7 @@ static void make_settings(struct data_settings *s, const struct config *c, const
         }
 }
 
-static int run_engine(const struct data_settings *s, const char *engine, struct agent_run *run)
+static int run_engine(const struct data_settings *s, const char *engine, struct child_run *run)
 {
         static char text[DATA_TALK_MAX];
         char path[PATH_SIZE];
@@ -49,7 +50,7 @@ static int run_engine(const struct data_settings *s, const char *engine, struct 
         if (run->input == -1)
                 return -errno;
         run->argv = argv;
-        r = pwrite(run->input, text, n, 0) == (ssize_t)n ? agent_run(run) : -EIO;
+        r = pwrite(run->input, text, n, 0) == (ssize_t)n ? child_run(run) : -EIO;
         run->argv = NULL;
         close(run->input);
         return r;
@@ -61,13 +62,11 @@ void check_handover(const struct config *c, const struct config_group *g, int se
         static char output[65536];
         const struct config_resource *r = config_copy(g);
         const char *engine = resource_kind_name(r->kind);
-        struct agent_run run = {
-                .env = (char *[]){"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
-                                  "LANG=C.UTF-8", NULL},
-                .limit = LIMIT,
-                .errors = true,
-                .output = output,
-                .size = sizeof(output)};
+        struct child_run run = {.env = (char *[]){CHILD_PATH_VARIABLE, "LANG=C.UTF-8", NULL},
+                                .limit = LIMIT,
+                                .errors = true,
+                                .output = output,
+                                .size = sizeof(output)};
 
         if (access(r->data, F_OK) == -1 && errno == ENOENT)
                 return;

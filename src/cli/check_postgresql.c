@@ -2,9 +2,10 @@
  * failover empties them. */
 #include "cli/offline.h"
 
-#include "agent/run.h"
 #include "base/file.h"
 #include "base/text.h"
+#include "child/environment.h"
+#include "child/run.h"
 
 #include <limits.h>
 #include <pwd.h>
@@ -40,7 +41,7 @@ static bool find_server(struct server *s)
                 return false;
         text_format(s->port, sizeof(s->port), "PGPORT=%s", line[3]);
         text_format(s->host, sizeof(s->host), "PGHOST=%s", line[4]);
-        text_format(s->path, sizeof(s->path), "PATH=%s%s/usr/local/bin:/usr/bin:/bin", r->programs,
+        text_format(s->path, sizeof(s->path), "PATH=%s%s" CHILD_SEARCH_PATH, r->programs,
                     r->programs[0] ? ":" : "");
         text_format(s->uid, sizeof(s->uid), "--reuid=%u", (unsigned int)user->pw_uid);
         text_format(s->gid, sizeof(s->gid), "--regid=%u", (unsigned int)user->pw_gid);
@@ -55,7 +56,7 @@ static bool ask(struct server *s, const char *database, const char *sql)
         char name[128];
         char *argv[] = {"/usr/bin/setpriv", s->uid, s->gid, "--clear-groups", "psql", "-XAtw", "-c",
                         (char *)sql,        NULL};
-        struct agent_run run = {.argv = argv,
+        struct child_run run = {.argv = argv,
                                 .env = (char *[]){s->path, s->host, s->port, name,
                                                   "PGOPTIONS=-c search_path=pg_catalog", "LC_ALL=C.UTF-8",
                                                   NULL},
@@ -65,7 +66,7 @@ static bool ask(struct server *s, const char *database, const char *sql)
                                 .size = sizeof(s->output)};
 
         text_format(name, sizeof(name), "PGDATABASE=%s", database);
-        int r = agent_run(&run);
+        int r = child_run(&run);
         if (r == 0 && run.used > 0 && s->output[run.used - 1] == '\n')
                 s->output[run.used - 1] = '\0';
         if (r == 0 && run.status == 0)

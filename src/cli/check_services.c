@@ -3,8 +3,9 @@
  * unit still appears healthy after the actual server has failed. */
 #include "cli/offline.h"
 
-#include "agent/run.h"
 #include "base/text.h"
+#include "child/environment.h"
+#include "child/run.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -48,14 +49,14 @@ static void look_at(const struct config_group *g, const struct config_resource *
         const char *own_path = getenv("PATH");
         char *argv[] = {"/usr/bin/env", "systemctl",     "show", "--property=LoadState,Type,Wants",
                         "--",           (char *)r->unit, NULL};
-        struct agent_run run = {.argv = argv,
+        struct child_run run = {.argv = argv,
                                 .env = (char *[]){path, "LC_ALL=C", NULL},
                                 .limit = LIMIT,
                                 .output = output,
                                 .size = sizeof(output)};
 
-        text_format(path, sizeof(path), "PATH=%s", own_path ? own_path : "/usr/sbin:/usr/bin:/sbin:/bin");
-        if (agent_run(&run) != 0 || run.status != 0)
+        text_format(path, sizeof(path), "PATH=%s", own_path ? own_path : CHILD_SEARCH_PATH);
+        if (child_run(&run) != 0 || run.status != 0)
                 return; /* systemd is not running on this machine. */
         if (strcmp(property(output, "LoadState"), "not-found") == 0)
                 fprintf(stderr,

@@ -3,13 +3,13 @@
 #include "cli/cli.h"
 
 #include "base/duration.h"
+#include "child/connect.h"
 #include "config/config.h"
 #include "config/secret.h"
 #include "main/paths.h"
 #include "monitor/packet.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <libgen.h>
 #include <poll.h>
 #include <signal.h>
@@ -19,7 +19,6 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define CHECKER_FD 3
 #define GRACE_MS   5000        /* extra wait beyond the check's own timeout */
 #define TRAP_LOOKS span_ms(50) /* interval at which a trap check looks for a received message */
 
@@ -59,30 +58,6 @@ static int find_checker(char path[static PATH_SIZE])
             access(path, X_OK) == 0)
                 return 0;
         return error;
-}
-
-static pid_t start_checker(const char *program, bool as_users, int *ret_fd)
-{
-        int fd[2];
-        pid_t pid;
-
-        if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, fd) == -1)
-                return -1;
-        pid = fork();
-        if (pid == 0) {
-                /* Duplicate the socket to a spare descriptor first. If fd[1] happened to equal CHECKER_FD, a
-                 * direct dup2() would do nothing and leave the close-on-exec flag set. */
-                int other = fcntl(fd[1], F_DUPFD, CHECKER_FD + 1);
-                dup2(other, CHECKER_FD);
-                close(other);
-                /* Tell the helper which release started it, as child/helper.c does. */
-                setenv("HAVEN_RELEASE", HAVEN_VERSION, 1);
-                execl(program, program, as_users ? CHECKER_AS_USERS : NULL, (char *)NULL);
-                _exit(127);
-        }
-        close(fd[1]);
-        *ret_fd = fd[0];
-        return pid;
 }
 
 /* Returns true if this is a trap check that has not received a message yet. A trap check does not probe
@@ -171,7 +146,7 @@ enum cli_status command_try(const char *text, bool as_json)
         char program[PATH_SIZE];
         struct packet report = {0};
         int fd, error;
-        pid_t pid;
+        pid_t pid = -1;
 
         if (!c)
                 return CLI_NOT_DONE;
@@ -179,10 +154,11 @@ enum cli_status command_try(const char *text, bool as_json)
         struct config_check *check = &c->group[0].check[0];
         enum cli_status status = CLI_NOT_DONE;
         error = find_checker(program);
-        pid = error ? -1 : start_checker(program, check_names_user(check), &fd);
-        if (error || pid == -1) {
+        char *argv[] = {program, check_names_user(check) ? CHECKER_AS_USERS : NULL, NULL};
+        fd = error ? error : child_connect(program, argv, SOCK_SEQPACKET, -1, &pid);
+        if (fd < 0) {
                 cli_fail("cannot run haven-checker: %s; check that haven is installed completely",
-                         strerror(error ? -error : errno));
+                         strerror(-fd));
                 config_free(c);
                 return status;
         }

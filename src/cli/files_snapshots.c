@@ -3,8 +3,8 @@
  * snapshots. */
 #include "cli/offline.h"
 
-#include "agent/run.h"
 #include "base/text.h"
+#include "child/run.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -93,11 +93,10 @@ static void explain(const struct config_group *g, const struct snapshot *s)
 static const char *ask_lvm(char said[static SAID])
 {
         char *lvm = access("/sbin/lvm", X_OK) == 0 ? "/sbin/lvm" : "/usr/sbin/lvm";
-        struct agent_run run = {.argv = (char *[]){lvm, "lvs", "--config",
+        struct child_run run = {.argv = (char *[]){lvm, "lvs", "--config",
                                                    "devices { filter=[\"r|/dev/drbd.*|\"] }", "--noheadings",
                                                    "--nosuffix", "--units", "b", "--separator", "/", "-o",
                                                    "vg_name,lv_name,origin,lv_size,data_percent", NULL},
-                                .env = (char *[]){"LC_ALL=C", "PATH=/usr/sbin:/usr/bin:/sbin:/bin", NULL},
                                 .limit = LIMIT,
                                 .output = said,
                                 .size = SAID};
@@ -106,7 +105,7 @@ static const char *ask_lvm(char said[static SAID])
                 return "permission denied; run as root";
         if (access(lvm, X_OK) == -1)
                 return NULL; /* Without LVM, there are no snapshots. */
-        return agent_run(&run) == 0 && run.status == 0
+        return child_run(&run) == 0 && run.status == 0
                        ? NULL
                        : "the LVM command 'lvs' failed; run it to see the error";
 }

@@ -8,6 +8,7 @@
 
 #include "base/log.h"
 #include "child/child.h"
+#include "child/environment.h"
 #include "core/core.h"
 
 #include <signal.h>
@@ -108,12 +109,7 @@ static int call(struct core *core, int group, struct notified *n)
         const struct config_group *g = &core->config->group[group];
         const uint8_t *at = memchr(g->node, core->self, g->node_count);
         char number[16], text[3][NAME_SIZE + 16], *argv[ARGUMENTS + 5];
-        char *environment[] = {"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
-                               "LANG=C",
-                               text[0],
-                               text[1],
-                               text[2],
-                               NULL};
+        char *environment[] = {CHILD_PATH_VARIABLE, "LANG=C", text[0], text[1], text[2], NULL};
         size_t count = 0;
 
         while (count < ARGUMENTS && g->notify[count]) {

@@ -17,9 +17,9 @@ if pq.found()
                                 'postgresql/slots.c', 'postgresql/sql.c', 'postgresql/wait.c', 'postgresql/postgresql.c',
                                 'postgresql/archive.c', 'postgresql/commit.c', 'postgresql/files.c', 'postgresql/keep.c', 'postgresql/unlogged.c',
                                 'postgresql/check.c', 'postgresql/compare.c', 'postgresql/conf.c', 'postgresql/hba.c', 'postgresql/limits.c',
-                                'postgresql/delay.c', 'postgresql/overrides.c', 'postgresql/readiness.c', 'postgresql/required_files.c', '../agent/run.c',
+                                'postgresql/delay.c', 'postgresql/overrides.c', 'postgresql/readiness.c', 'postgresql/required_files.c',
                                 'postgresql/adopt.c', 'postgresql/history.c', 'postgresql/operations.c', 'postgresql/rebuild.c',
-                                'postgresql/unlogged_tables.c', 'postgresql/wal.c', 'postgresql/warnings.c', name_prefix: '', dependencies: [data_talk, pq.as_system()],
+                                'postgresql/unlogged_tables.c', 'postgresql/wal.c', 'postgresql/warnings.c', name_prefix: '', dependencies: [child_blocking, data_talk, pq.as_system()],
                                 include_directories: inc, install: true, install_dir: libexecdir)
   # Preloaded into PostgreSQL, which has no sanitizer runtime. The project's other sanitizer options are then unused.
   data_engines += shared_module('haven-freebind', 'postgresql/freebind.c', name_prefix: '',
@@ -32,8 +32,8 @@ if mariadb.found()
                                 'mariadb/note.c', 'mariadb/peer.c', 'mariadb/server.c', 'mariadb/sessions.c', 'mariadb/settle.c', 'mariadb/sql.c',
                                 'mariadb/crash.c', 'mariadb/keep.c', 'mariadb/operations.c', 'mariadb/relay.c', 'mariadb/strict.c', 'mariadb/tables.c', 'mariadb/why.c',
                                 'mariadb/accounts.c', 'mariadb/handover.c', 'mariadb/hash.c', 'mariadb/network.c', 'mariadb/options.c',
-                                'mariadb/readiness.c', 'mariadb/validate.c', '../agent/run.c',
-                                name_prefix: '', dependencies: [data_talk, sodium, mariadb.as_system()],
+                                'mariadb/readiness.c', 'mariadb/validate.c',
+                                name_prefix: '', dependencies: [child_blocking, data_talk, sodium, mariadb.as_system()],
                                 include_directories: inc, install: true, install_dir: libexecdir)
   # Brings a copy of the data to a node that has none.
   data_engines += executable('haven-data-copy', 'mariadb/copy.c', 'mariadb/files.c', 'mariadb/stream.c', dependencies: [base, sodium],
@@ -42,7 +42,7 @@ endif
 
 # DRBD needs no library: its own programs speak with the kernel, and the kernel asks by haven-drbd.
 data_engines += shared_module('haven-data-drbd', 'drbd/drbd.c', 'drbd/ask.c', 'drbd/disk.c', 'drbd/file.c', 'drbd/keep.c', 'drbd/plan.c', 'drbd/query.c', 'drbd/refusal.c', 'drbd/setup.c', 'drbd/state.c', 'drbd/volume.c',
-                              '../agent/run.c', name_prefix: '', dependencies: [data_talk, sodium], include_directories: inc, install: true,
+                               name_prefix: '', dependencies: [child_blocking, data_talk, sodium], include_directories: inc, install: true,
                               install_dir: libexecdir)
 data_engines += executable('haven-drbd', 'drbd/call.c', dependencies: base, link_whole: helper_lib, include_directories: inc, install: true,
                            install_dir: libexecdir)

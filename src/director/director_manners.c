@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "child/beside.h"
 #include "child/child.h"
+#include "child/environment.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -270,9 +271,7 @@ static void on_command_end(void *user, int status)
 
 static void run_command(struct director *d, const struct plan_service *p, enum told told)
 {
-        static char *environment[] = {
-                (char *)"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", (char *)"LANG=C",
-                NULL};
+        static char *environment[] = {CHILD_PATH_VARIABLE, (char *)"LANG=C", NULL};
         char *line, *argv[] = {(char *)"/bin/sh", (char *)"-c", NULL, NULL};
 
         if (asprintf(&line, "%s %s %s", p->fallback_command, told == TOLD_START ? "start" : "stop",

@@ -3,6 +3,7 @@
 
 #include "base/text.h"
 #include "child/child.h"
+#include "child/environment.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -88,7 +89,7 @@ static int start(struct hook_run *run, char **argv, bool active)
 {
         char director[VARIABLE_SIZE], subject[VARIABLE_SIZE], pool[VARIABLE_SIZE];
         bool is_server = run->subject.pool[0];
-        char *environment[] = {(char *)"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
+        char *environment[] = {CHILD_PATH_VARIABLE,
                                (char *)"LANG=C",
                                (char *)(run->down ? "HAVEN_STATE=down" : "HAVEN_STATE=up"),
                                (char *)(active ? "HAVEN_ACTIVE=yes" : "HAVEN_ACTIVE=no"),

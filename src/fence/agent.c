@@ -5,6 +5,7 @@
 #include "base/redact.h"
 #include "base/text.h"
 #include "child/child.h"
+#include "child/environment.h"
 #include "config/fence_agents.h"
 #include "config/unfence.h"
 #include "fence/fencer.h"
@@ -430,7 +431,7 @@ static int spawn(struct agent_call *call, uv_loop_t *loop, int input, const char
 static int run(struct agent_call *call, uv_loop_t *loop, int input)
 {
         const struct agent *a = call->agent;
-        char *const environment[] = {"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C",
+        char *const environment[] = {CHILD_PATH_VARIABLE, "LC_ALL=C",
                                      a->readiness_check ? "HAVEN_READINESS_CHECK=1" : NULL, NULL};
         struct legacy_call legacy;
 

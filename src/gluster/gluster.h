@@ -32,10 +32,7 @@ struct work {
 /* Prints what the action is waiting for. The message is reported if the action times out. */
 void __attribute__((format(printf, 1, 2))) progress(const char *format, ...);
 
-/* Runs a program and stores all its output in `text`. Returns the exit status, or -1 if the program could not
- * be run, was killed or exceeded `limit`. */
-int run(char *const *argv, span limit, char text[static ANSWER_TEXT]);
-/* Runs `gluster WORDS...` with at most twelve arguments. Returns the same as run(). */
+/* Runs `gluster WORDS...` with at most twelve arguments. Returns the same as child_run_tool(). */
 #define ASK(text, ...) ask((text), (char *[]){__VA_ARGS__, NULL})
 int ask(char text[static ANSWER_TEXT], char *const *words);
 

@@ -4,9 +4,9 @@
  * haven-core calls the program like an OCF agent. The gluster commands can hang on the network or on a disk,
  * and then block only this process. */
 #include "agent/agent.h"
-#include "agent/run.h"
 #include "base/mounts.h"
 #include "base/text.h"
+#include "child/run.h"
 #include "gluster/gluster.h"
 
 #include <errno.h>
@@ -16,7 +16,6 @@
 #include <string.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
@@ -45,29 +44,13 @@ void progress(const char *format, ...)
         text_copy(before, sizeof(before), text);
 }
 
-int run(char *const *argv, span limit, char text[static ANSWER_TEXT])
-{
-        static char *env[] = {"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C", NULL};
-        struct agent_run r = {.argv = argv,
-                              .env = env,
-                              .limit = limit,
-                              .errors = true,
-                              .output = text,
-                              .size = ANSWER_TEXT};
-        int error = agent_run(&r);
-
-        if (error)
-                text_format(text, ANSWER_TEXT, "%s: %s", argv[0], strerror(-error));
-        return error || r.status == -1 || !WIFEXITED(r.status) ? -1 : WEXITSTATUS(r.status);
-}
-
 int ask(char text[static ANSWER_TEXT], char *const *words)
 {
         char *argv[WORDS + 1] = {COMMAND, "--mode=script"};
 
         for (size_t i = 0; words[i] && i + 2 < WORDS; i++)
                 argv[i + 2] = words[i];
-        return run(argv, span_s(60), text);
+        return child_run_tool(argv, span_s(60), text, ANSWER_TEXT);
 }
 
 /* --- The mount point --- */
@@ -91,7 +74,8 @@ static bool is_served(const struct work *w)
 {
         static char text[ANSWER_TEXT];
 
-        return run((char *[]){"/usr/bin/stat", "-f", (char *)w->mount, NULL}, span_s(15), text) == 0;
+        return child_run_tool((char *[]){"/usr/bin/stat", "-f", (char *)w->mount, NULL}, span_s(15), text,
+                              ANSWER_TEXT) == 0;
 }
 
 static void make_directory(const char *path)
@@ -125,7 +109,7 @@ static void attach(const struct work *w)
         text_format(from, sizeof(from), "%s:/%s", w->address[w->self], w->volume);
         char *argv[] = {"/bin/mount", "-t", "glusterfs", "-o", options, from, (char *)w->mount, NULL};
         /* Retry, because the volume's servers may still be starting. */
-        for (int i = 0; run(argv, span_s(60), text) != 0; i++) {
+        for (int i = 0; child_run_tool(argv, span_s(60), text, ANSWER_TEXT) != 0; i++) {
                 if (i == MOUNTS)
                         fail(AGENT_FAILED, "cannot mount %s: %.300s", w->volume, text);
                 usleep(PAUSE);

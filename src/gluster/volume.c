@@ -5,6 +5,7 @@
 #include "agent/agent.h"
 #include "base/file.h"
 #include "base/text.h"
+#include "child/run.h"
 
 #include <ctype.h>
 #include <dirent.h>
@@ -71,7 +72,7 @@ void daemon_start_locked(void)
                 (void)mkdir(own[i], 0755);
         /* A failed start is not fatal at once. systemd may be starting glusterd at the same time, in which
          * case one instance fails and the other one soon responds. */
-        bool began = run((char *[]){DAEMON, NULL}, span_s(60), text) == 0;
+        bool began = child_run_tool((char *[]){DAEMON, NULL}, span_s(60), text, ANSWER_TEXT) == 0;
         while (!daemon_answers()) {
                 if (!began && tries++ == SECOND)
                         fail(AGENT_FAILED, "glusterd failed to start: %.300s", text);

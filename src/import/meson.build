@@ -7,6 +7,6 @@ import_lib = static_library('import', 'arena.c', 'directive.c', 'heartbeat.c', '
                             'pacemaker_corosync.c', 'pacemaker_crm.c', 'pacemaker_drbd.c', 'pacemaker_element.c', 'pacemaker_fence.c',
                             'pacemaker_capacity.c', 'pacemaker_expand.c', 'pacemaker_location.c', 'pacemaker_operation.c', 'pacemaker_options.c', 'pacemaker_resource.c',
                             'pacemaker_rule.c', 'pacemaker_sbd.c', 'pacemaker_schedule.c', 'pacemaker_sensor.c', 'pacemaker_state.c', 'pacemaker_xml.c', 'report.c', 'source.c',
-                            include_directories: inc, dependencies: [base, config, director, expat],
+                            include_directories: inc, dependencies: [base, child_blocking, config, director, expat],
                             c_args: [lively, expat.found() ? ['-DHAVE_EXPAT'] : []])
-import_dep = declare_dependency(link_with: import_lib, include_directories: inc, dependencies: [base, config, director, cc.find_library('m')])
+import_dep = declare_dependency(link_with: import_lib, include_directories: inc, dependencies: [base, child_blocking, config, director, cc.find_library('m')])

@@ -2,16 +2,19 @@
  * them. */
 #include "import/mon_inside.h"
 
+#include "child/run.h"
+
 #include <ctype.h>
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
 #define M4_SECONDS 5
 #define M4_BYTES   (512 << 20)
+#define M4_OUTPUT  (32 << 20) /* Stops endless output; import_take() applies a lower limit. */
 
 static bool wants_m4(const char *path, const char *text)
 {
@@ -21,37 +24,47 @@ static bool wants_m4(const char *path, const char *text)
                strstr(text, "\ndefine(");
 }
 
+static void limit_m4(void)
+{
+        struct rlimit time = {M4_SECONDS, M4_SECONDS}, memory = {M4_BYTES, M4_BYTES};
+
+        setrlimit(RLIMIT_CPU, &time);
+        setrlimit(RLIMIT_AS, &memory);
+}
+
+static bool store_output(void *user, const char *bytes, size_t n)
+{
+        const int *fd = user;
+
+        return write(*fd, bytes, n) == (ssize_t)n && lseek(*fd, 0, SEEK_CUR) <= M4_OUTPUT;
+}
+
 /* Expands the file with m4. The macros that run programs or write files are disabled, and CPU time and memory
  * are limited. The output has "#line" markers that give the original line numbers. */
 static char *run_m4(struct import *im, const char *path)
 {
         struct place at = {path, 0};
-        char *text = NULL;
-        int out[2], status = 0;
+        char *argv[] = {"m4",        "-s",         "-Usyscmd", "-Uesyscmd",  "-Ubuiltin", "-Udebugfile",
+                        "-Umkstemp", "-Umaketemp", "--",       (char *)path, NULL};
+        int output = memfd_create("m4", MFD_CLOEXEC);
+        struct child_run run = {.argv = argv,
+                                .search_path = true,
+                                .env = environ,
+                                .limit = SPAN_FOREVER,
+                                .foreground = true,
+                                .prepare = limit_m4,
+                                .on_output = store_output,
+                                .user = &output};
 
-        if (pipe(out) == -1)
+        if (output == -1)
                 abort();
-        pid_t pid = fork();
-        if (pid == 0) {
-                struct rlimit time = {M4_SECONDS, M4_SECONDS}, memory = {M4_BYTES, M4_BYTES};
-                setrlimit(RLIMIT_CPU, &time);
-                setrlimit(RLIMIT_AS, &memory);
-                dup2(out[1], STDOUT_FILENO);
-                close(out[0]);
-                close(out[1]);
-                execlp("m4", "m4", "-s", "-Usyscmd", "-Uesyscmd", "-Ubuiltin", "-Udebugfile", "-Umkstemp",
-                       "-Umaketemp", "--", path, (char *)NULL);
-                _exit(127);
-        }
-        close(out[1]);
-        if (pid > 0)
-                text = import_take(im, out[0], path);
-        close(out[0]);
-        while (pid > 0 && waitpid(pid, &status, 0) == -1 && errno == EINTR)
-                ;
-        if (pid == -1 || (WIFEXITED(status) && WEXITSTATUS(status) == 127))
+        int error = child_run(&run);
+        lseek(output, 0, SEEK_SET);
+        char *text = error ? NULL : import_take(im, output, path);
+        close(output);
+        if (error || run.status == W_EXITCODE(127, 0))
                 refuse(im, at, "the file uses m4 macros, but m4 could not be run; install the package m4");
-        else if (status != 0)
+        else if (run.status != 0)
                 refuse(im, at,
                        "m4 failed on this file, or exceeded its time or memory limit; expand the "
                        "macros with m4 yourself, and import the result");

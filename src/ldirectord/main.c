@@ -5,6 +5,7 @@
 #include "base/file.h"
 #include "base/log.h"
 #include "base/text.h"
+#include "child/run.h"
 #include "director/ipvs/ipvs.h"
 #include "main/paths.h"
 
@@ -196,21 +197,21 @@ void standin_leave(const struct standin *s)
                 unlink(s->pid_path);
 }
 
+/* Runs a program as a shell would. Returns its exit status, or 1 if it did not exit normally. */
+static int run_in_foreground(char *const *argv)
+{
+        struct child_run run = {.argv = argv, .env = environ, .limit = SPAN_FOREVER, .foreground = true};
+
+        return child_run(&run) != 0 || !WIFEXITED(run.status) ? 1 : WEXITSTATUS(run.status);
+}
+
 int standin_execute(const char *config, const char *command)
 {
         char self[PATH_SIZE], *argv[] = {self, (char *)config, (char *)command, NULL};
-        int status;
 
         path_self("", self);
         say_all();
-        pid_t pid = fork();
-        if (pid == 0) {
-                execv(self, argv);
-                _exit(127);
-        }
-        while (pid != -1 && waitpid(pid, &status, 0) == -1 && errno == EINTR)
-                ;
-        return pid == -1 || !WIFEXITED(status) ? 1 : WEXITSTATUS(status);
+        return run_in_foreground(argv);
 }
 
 void standin_execute_all(const struct ldirectord_file *f, const char *command)
@@ -275,13 +276,7 @@ static bool has_ipvs(void)
         int error = ipvs_open(&kernel);
 
         if (error == -ENOENT) {
-                pid_t pid = fork();
-                if (pid == 0) {
-                        execl("/sbin/modprobe", "modprobe", "-q", "ip_vs", NULL);
-                        _exit(127);
-                }
-                while (pid != -1 && waitpid(pid, NULL, 0) == -1 && errno == EINTR)
-                        ;
+                (void)run_in_foreground((char *[]){"/sbin/modprobe", "-q", "ip_vs", NULL});
                 error = ipvs_open(&kernel);
         }
         if (!error)

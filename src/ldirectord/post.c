@@ -3,6 +3,7 @@
 #include "ldirectord/standin.h"
 
 #include "child/child.h"
+#include "child/environment.h"
 #include "main/paths.h"
 
 #include <assert.h>
@@ -68,7 +69,7 @@ static void on_told(void *user, int status)
  * it. */
 static int start(const struct letter *l)
 {
-        static char *environment[] = {(char *)"PATH=/usr/sbin:/usr/bin:/sbin:/bin", (char *)"LANG=C", NULL};
+        static char *environment[] = {CHILD_PATH_VARIABLE, (char *)"LANG=C", NULL};
         char program[PATH_SIZE], *by_server[] = {program, (char *)"mail", NULL},
                                  *by_sendmail[] = {(char *)SENDMAIL, (char *)"-t", (char *)"-i", NULL};
         int error = l->by_server ? path_program("haven-alert", program) : 0;

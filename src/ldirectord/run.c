@@ -4,6 +4,7 @@
 
 #include "base/log.h"
 #include "child/child.h"
+#include "child/environment.h"
 #include "main/paths.h"
 
 #include <errno.h>
@@ -216,8 +217,7 @@ static void on_callback_end(void *user, int status)
 
 static void run_callback(struct run *r)
 {
-        static char *environment[] = {
-                (char *)"PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", NULL};
+        static char *environment[] = {CHILD_PATH_VARIABLE, NULL};
         char *argv[] = {r->s->file.callback, r->s->config, NULL};
         struct child *child;
         const struct child_setup setup = {.loop = &r->loop,

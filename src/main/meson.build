@@ -125,5 +125,5 @@ haven_core = executable('haven-core', revision_h, '../core/access.c', '../core/a
 # What ldirectord's users call: a director without a cluster.
 haven_ldirectord = executable('haven-ldirectord', '../ldirectord/cluster.c', '../ldirectord/mail.c', '../ldirectord/main.c',
                               '../ldirectord/post.c', '../ldirectord/run.c', '../ldirectord/say.c', '../ldirectord/watched.c', c_args: main_args, include_directories: inc,
-                              dependencies: [main_dep, base, director, monitor, jansson, uv], install: true,
+                              dependencies: [main_dep, base, child_blocking, director, monitor, jansson, uv], install: true,
                               install_dir: get_option('sbindir'))

@@ -14,8 +14,8 @@ if sqlite.found() and zstd.found() and xxhash.found()
                               '../monitor/kinds/lag.c',
                               'checker.c', 'damage.c', 'exchange_guard.c', 'long_path.c', 'unit_paths.c', 'manifest_damage.c', 'repair.c', 'repair_fetch.c', 'repair_place.c', 'screen.c', 'scrub.c', 'verify.c', 'writes.c',
                               'attributes.c', 'exclude.c', 'follow_settings.c', 'identity.c', 'link_order.c', 'look_skip.c', 'owners.c',
-                              dependencies: [base, libcrypto, mirror_talk, sodium, sqlite, xxhash, zstd], include_directories: inc)
-  mirror = declare_dependency(link_with: mirror_lib, dependencies: [base, libcrypto, mirror_talk, sodium, sqlite, xxhash, zstd, dependency('threads')],
+                              dependencies: [base, child_blocking, libcrypto, mirror_talk, sodium, sqlite, xxhash, zstd], include_directories: inc)
+  mirror = declare_dependency(link_with: mirror_lib, dependencies: [base, child_blocking, libcrypto, mirror_talk, sodium, sqlite, xxhash, zstd, dependency('threads')],
                               include_directories: inc)
   haven_mirror = executable('haven-mirror', 'main.c', 'receive.c', 'receive_file.c', c_args: release, dependencies: [config, mirror, mirror_talk], link_whole: helper_lib,
                             include_directories: inc, install: true, install_dir: libexecdir)

@@ -4,12 +4,13 @@
 
 #include "base/log.h"
 #include "base/text.h"
+#include "child/environment.h"
+#include "child/run.h"
 #include "mirror/mirror.h"
 #include "mirror/problems.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <poll.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <string.h>
@@ -47,8 +48,10 @@ struct output {
         bool ended;
 };
 
-static void add_output(struct output *o, const char *bytes, size_t n)
+static bool add_output(void *user, const char *bytes, size_t n)
 {
+        struct output *o = user;
+
         for (size_t i = 0; i < n; i++) {
                 bool separator = bytes[i] == '\n' || bytes[i] == '\r' || bytes[i] == '\0';
 
@@ -59,98 +62,43 @@ static void add_output(struct output *o, const char *bytes, size_t n)
                         o->line[o->used++] = bytes[i];
         }
         o->line[o->used] = '\0';
+        return true;
 }
 
-/* Executes the command in the child. The parent has threads, so only system calls are safe here. If execve()
- * fails, its errno is written to `failure`. */
-static _Noreturn void execute(char *const *argv, char *const *environment, int output, int failure)
+/* Runs in the child. Undoes the settings of haven-mirror, and makes the command terminate with haven-mirror. */
+static void prepare_command(void)
 {
-        int null = open("/dev/null", O_RDONLY | O_CLOEXEC);
-        sigset_t none;
-
-        sigemptyset(&none);
-        sigprocmask(SIG_SETMASK, &none, NULL);
         signal(SIGPIPE, SIG_DFL);
         signal(SIGIO, SIG_DFL);
         prctl(PR_SET_PDEATHSIG, SIGTERM);
-        setsid();
         umask(022);
-        if (dup2(null, STDIN_FILENO) != -1 && dup2(output, STDOUT_FILENO) != -1 &&
-            dup2(output, STDERR_FILENO) != -1 && chdir("/") == 0)
-                execve(argv[0], argv, environment);
-        int error = errno;
-        _exit(write(failure, &error, sizeof(error)) == -1 ? 126 : 127);
-}
-
-/* Starts the command. Returns its process ID or a negative errno. */
-static pid_t spawn(const struct on_change *o, int output)
-{
-        char path[] = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
-             lang[] = "LANG=C.UTF-8";
-        char mirror[sizeof(o->settings->path) + 16], node[sizeof(o->settings->node) + 16];
-        char *environment[] = {path, lang, mirror, node, NULL};
-        int failure[2], error = 0;
-
-        text_format(mirror, sizeof(mirror), "HAVEN_MIRROR=%s", o->settings->path);
-        text_format(node, sizeof(node), "HAVEN_NODE=%s", o->settings->node);
-        if (pipe2(failure, O_CLOEXEC) == -1)
-                return -errno;
-        pid_t pid = fork();
-        if (pid == 0)
-                execute(o->argv, environment, output, failure[1]);
-        if (pid == -1)
-                error = errno;
-        close(failure[1]);
-        if (pid > 0 && read(failure[0], &error, sizeof(error)) > 0)
-                waitpid(pid, NULL, 0);
-        close(failure[0]);
-        return error ? -error : pid;
-}
-
-/* Waits for the command to exit, or kills it and returns false after the timeout. The function does not wait
- * for the end of the output, because a daemon that the command has started may hold the pipe open. */
-static bool await_exit(pid_t pid, int fd, struct output *output, int *ret_status)
-{
-        struct pollfd p = {.fd = fd, .events = POLLIN};
-        char bytes[65536];
-
-        for (int64_t until = mirror_now_ms() + TIMEOUT_MS; mirror_now_ms() < until;) {
-                bool exited = waitpid(pid, ret_status, WNOHANG) != 0;
-                ssize_t n = poll(&p, 1, exited ? 0 : POLL_MS) > 0 ? read(fd, bytes, sizeof(bytes)) : -1;
-
-                if (n > 0)
-                        add_output(output, bytes, (size_t)n);
-                if (n == 0)
-                        p.fd = -1;
-                if (exited)
-                        return true;
-        }
-        kill(-pid, SIGKILL);
-        waitpid(pid, NULL, 0);
-        return false;
 }
 
 static bool run_command(const struct on_change *o, char *why, size_t size)
 {
         struct output output = {0};
-        int ends[2], status = -1;
+        char mirror[sizeof(o->settings->path) + 16], node[sizeof(o->settings->node) + 16];
+        struct child_run run = {.argv = o->argv,
+                                .env = (char *[]){CHILD_PATH_VARIABLE, "LANG=C.UTF-8", mirror, node, NULL},
+                                .limit = span_ms(TIMEOUT_MS),
+                                .prepare = prepare_command,
+                                .errors = true,
+                                .on_output = add_output,
+                                .user = &output};
         size_t n = 0;
 
-        if (pipe2(ends, O_CLOEXEC) == -1) {
-                text_format(why, size, "cannot be started: %s", strerror(errno));
-                return false;
-        }
-        pid_t pid = spawn(o, ends[1]);
-        close(ends[1]);
-        if (pid < 0)
-                n = text_format(why, size, "cannot be started: %s", strerror(-pid));
-        else if (!await_exit(pid, ends[0], &output, &status))
+        text_format(mirror, sizeof(mirror), "HAVEN_MIRROR=%s", o->settings->path);
+        text_format(node, sizeof(node), "HAVEN_NODE=%s", o->settings->node);
+        int error = child_run(&run);
+        if (error || run.exec_error)
+                n = text_format(why, size, "cannot be started: %s",
+                                strerror(error ? -error : run.exec_error));
+        else if (run.status == -1)
                 n = text_format(why, size, "was killed after %d minutes", TIMEOUT_MS / 60000);
-        else if (WIFSIGNALED(status))
-                n = text_format(why, size, "was terminated by signal %d", WTERMSIG(status));
-        else if (status != 0)
-                n = text_format(why, size, "failed with exit status %d", WEXITSTATUS(status));
-        close(ends[0]);
+        else if (WIFSIGNALED(run.status))
+                n = text_format(why, size, "was terminated by signal %d", WTERMSIG(run.status));
+        else if (run.status != 0)
+                n = text_format(why, size, "failed with exit status %d", WEXITSTATUS(run.status));
         if (n > 0 && output.used > 0)
                 text_format(why + n, size - n, ": %s", text_clean(output.line));
         return n == 0;

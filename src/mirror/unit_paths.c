@@ -6,6 +6,7 @@
 #include "base/log.h"
 #include "base/mounts.h"
 #include "base/text.h"
+#include "child/run.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -52,30 +53,31 @@ static bool find_unit(int pid, char unit[static UNIT_NAME])
         return start != end;
 }
 
-/* Runs systemctl. The arguments must be quoted for the shell. Returns false if the command fails or its
- * output is too long. */
-static bool systemctl(const char *arguments, char ret_output[static PROPERTY])
+/* Runs a systemctl command. Returns false if the command fails or its output is too long. */
+static bool systemctl(char *const *argv, char ret_output[static PROPERTY])
 {
-        char command[3 * PATH_MAX];
+        struct child_run run = {.argv = argv,
+                                .search_path = true,
+                                .env = environ,
+                                .limit = SPAN_FOREVER,
+                                .foreground = true,
+                                .errors = true,
+                                .output = ret_output,
+                                .size = PROPERTY};
+        int error = child_run(&run);
 
-        ret_output[0] = '\0';
-        text_format(command, sizeof(command), "systemctl %s 2>&1", arguments);
-        FILE *answer = popen(command, "re"); // NOLINT(cert-env33-c): no argument contains a quote
-        if (!answer)
-                return false;
-        size_t n = fread(ret_output, 1, PROPERTY - 1, answer);
-        ret_output[n > 0 && ret_output[n - 1] == '\n' ? n - 1 : n] = '\0';
-        return pclose(answer) == 0 && n < PROPERTY - 1;
+        if (run.used > 0 && ret_output[run.used - 1] == '\n')
+                ret_output[run.used - 1] = '\0';
+        return !error && run.status == 0 && run.used < PROPERTY - 1;
 }
 
 /* Reads a property of the unit. Returns false on failure, or if the value contains quoting and so cannot be
  * split at spaces. */
 static bool read_property(const struct service *s, const char *name, char ret_value[static PROPERTY])
 {
-        char arguments[UNIT_NAME + 64];
+        char *argv[] = {"systemctl", "show", "--value", "-p", (char *)name, "--", s->result->unit, NULL};
 
-        text_format(arguments, sizeof(arguments), "show --value -p %s -- '%s'", name, s->result->unit);
-        return systemctl(arguments, ret_value) && !strpbrk(ret_value, "\"\\");
+        return systemctl(argv, ret_value) && !strpbrk(ret_value, "\"\\");
 }
 
 static bool is_same_file(const char *a, const char *b)
@@ -135,13 +137,13 @@ static bool would_lift_restriction(const struct service *s, const char *source, 
 
 static void mount_again(const struct service *s, const char *source, const char *target)
 {
-        char arguments[2 * PATH_MAX + 2 * UNIT_NAME], output[PROPERTY];
+        char *argv[] = {"systemctl", "bind", "--", s->result->unit, (char *)source, (char *)target, NULL};
+        char output[PROPERTY];
 
-        if (strchr(source, '\'') || strchr(target, '\'') || unit_sees_read_only(getpid(), source) ||
-            would_lift_restriction(s, source, target) || !is_in_main_namespace(s))
+        if (unit_sees_read_only(getpid(), source) || would_lift_restriction(s, source, target) ||
+            !is_in_main_namespace(s))
                 return;
-        text_format(arguments, sizeof(arguments), "bind -- '%s' '%s' '%s'", s->result->unit, source, target);
-        if (systemctl(arguments, output) && !unit_sees_read_only(s->pid, target))
+        if (systemctl(argv, output) && !unit_sees_read_only(s->pid, target))
                 log_info("%s: restored the write access of %s to %s", s->tree, s->result->unit, target);
 }
 

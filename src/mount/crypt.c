@@ -4,6 +4,7 @@
 #include "agent/agent.h"
 #include "base/file.h"
 #include "base/text.h"
+#include "child/environment.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -43,7 +44,6 @@ bool crypt_is_wanted(const struct work *w)
 
 static void __attribute__((noreturn)) print_key(const struct work *w, int output)
 {
-        static char *env[] = {"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C", NULL};
         char words[4096], *rest = words, *argv[WORDS_MAX + 1];
         size_t n = 0;
 
@@ -53,7 +53,7 @@ static void __attribute__((noreturn)) print_key(const struct work *w, int output
         argv[n] = NULL;
         int null = open("/dev/null", O_RDWR);
         if (dup2(null, STDIN_FILENO) != -1 && dup2(output, STDOUT_FILENO) != -1)
-                execve(argv[0], argv, env);
+                execve(argv[0], argv, CHILD_DEFAULT_ENVIRONMENT);
         fprintf(stderr, "%s: %s\n", argv[0], strerror(errno));
         _exit(127);
 }

@@ -5,10 +5,10 @@
  * parameters in the environment. Any disk access can hang, and then blocks only this process. A hung process
  * keeps its lock until the kernel has finished the operation, so a stop never overtakes an earlier mount. */
 #include "agent/agent.h"
-#include "agent/run.h"
 #include "base/cover.h"
 #include "base/file.h"
 #include "base/text.h"
+#include "child/run.h"
 #include "mount/claim.h"
 #include "mount/holders.h"
 #include "mount/layers.h"
@@ -35,15 +35,14 @@
 
 static int run_it(char *const *argv, int input, bool errors, char said[static SAID])
 {
-        static char *env[] = {"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C", NULL}, all[OUTPUT];
-        struct agent_run r = {.argv = argv,
-                              .env = env,
+        static char all[OUTPUT];
+        struct child_run r = {.argv = argv,
                               .limit = span_s(24 * 3600),
                               .errors = errors,
                               .input = input,
                               .output = all,
                               .size = sizeof(all)};
-        int error = agent_run(&r);
+        int error = child_run(&r);
 
         if (error)
                 text_format(all, sizeof(all), "%s: %s", argv[0], strerror(-error));

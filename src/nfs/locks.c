@@ -6,6 +6,7 @@
 #include "agent/called.h"
 #include "base/file.h"
 #include "base/text.h"
+#include "child/environment.h"
 #include "nfs/nfs.h"
 
 #include <dirent.h>
@@ -162,7 +163,6 @@ static void __attribute__((noreturn)) run_statd(const struct server *s)
         char port[8], path[PATH_MAX];
         char *argv[] = {STATD,      "--foreground", "--no-notify", "--state-directory-path",
                         STATD_HOME, "--port",       port,          NULL};
-        char *env[] = {"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C", NULL};
         struct stat st;
 
         text_format(port, sizeof(port), "%d", PORT_STATD);
@@ -174,7 +174,7 @@ static void __attribute__((noreturn)) run_statd(const struct server *s)
         must(mkdir(STATD_HOME "/sm", 0700), "cannot create " STATD_HOME "/sm");
         must(chown(STATD_HOME, st.st_uid, st.st_gid), "cannot change the owner of " STATD_HOME);
         bind_mount(records, STATD_HOME "/sm");
-        execve(argv[0], argv, env);
+        execve(argv[0], argv, CHILD_DEFAULT_ENVIRONMENT);
         must(-1, STATD);
         _exit(127);
 }

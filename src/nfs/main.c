@@ -9,6 +9,7 @@
 #include "agent/called.h"
 #include "base/file.h"
 #include "base/text.h"
+#include "child/environment.h"
 #include "nfs/nfs.h"
 
 #include <dirent.h>
@@ -72,7 +73,6 @@ static void last_words(const struct server *s, char *text, size_t size)
 static void __attribute__((noreturn)) serve(const struct server *s)
 {
         char *argv[] = {PROGRAM, "-F", "-f", SETTINGS, "-L", "STDERR", "-p", "/run/ganesha/pid", NULL};
-        char *env[] = {"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C", NULL};
 
         process_detach(s->log);
         set_apart(s);
@@ -85,7 +85,7 @@ static void __attribute__((noreturn)) serve(const struct server *s)
                      ? "two exported directories get the same NFS export ID, which is computed from the path; rename one of the directories"
                      : "cannot generate the ganesha configuration");
         must(fclose(f), "cannot write the ganesha configuration");
-        execve(argv[0], argv, env);
+        execve(argv[0], argv, CHILD_DEFAULT_ENVIRONMENT);
         must(-1, PROGRAM);
         _exit(127);
 }

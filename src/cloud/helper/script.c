@@ -3,6 +3,7 @@
  * The program stays in this process's group. To end the program together with its children, this process asks
  * haven-core to kill that group. */
 #include "base/text.h"
+#include "child/environment.h"
 #include "cloud/helper/job.h"
 
 #include <errno.h>
@@ -18,7 +19,6 @@
 
 #define OUTPUT_SIZE     1024
 #define PERMIT_EVERY_MS 250
-#define SEARCH_PATH     "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 /* The program's standard input, output and error are files in memory, so it never blocks on them. */
 struct run {
@@ -30,7 +30,7 @@ struct run {
 static int spawn(const struct job *j, const char *action, struct run *run)
 {
         char *argv[PROVIDER_COMMAND_SIZE + 3], node[PROVIDER_ID_SIZE + 16], device[32];
-        char *environment[] = {SEARCH_PATH, "LC_ALL=C", node, device, NULL};
+        char *environment[] = {CHILD_PATH_VARIABLE, "LC_ALL=C", node, device, NULL};
         const char *word = j->account->command;
         posix_spawn_file_actions_t actions;
         size_t n = 0;

@@ -2,9 +2,9 @@
  * once when haven-data starts. */
 #include "data/drbd/drbd.h"
 
-#include "agent/run.h"
 #include "base/file.h"
 #include "base/text.h"
+#include "child/run.h"
 #include "data/error_text.h"
 
 #include <errno.h>
@@ -14,7 +14,6 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/utsname.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #define FILES    "/etc/drbd.d"
@@ -35,15 +34,7 @@ static int fail(struct data *d, const char *format, ...)
 
 int drbd_run(char *const argv[], char said[static DRBD_SAID])
 {
-        static char *environment[] = {"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL=C", NULL};
-        struct agent_run r = {.argv = argv,
-                              .env = environment,
-                              .limit = span_ms(LIMIT_MS),
-                              .errors = true,
-                              .output = said,
-                              .size = DRBD_SAID};
-
-        return agent_run(&r) != 0 || r.status == -1 || !WIFEXITED(r.status) ? -1 : WEXITSTATUS(r.status);
+        return child_run_tool(argv, span_ms(LIMIT_MS), said, DRBD_SAID);
 }
 
 static bool find_program(const struct data_settings *s, const char *name, char path[static DATA_PATH])

@@ -1,22 +1,21 @@
 /* Parses and filters MariaDB's option files for haven-data, by running my_print_defaults. */
 #include "data/mariadb/config.h"
 
-#include "agent/run.h"
 #include "base/file.h"
 #include "base/text.h"
+#include "child/run.h"
 #include "data/error_text.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
-#define OPTION_MOST 8192 /* Twice the longest line of an option file. */
+#define PROGRAM_LIMIT span_s(30)
+#define OPTION_MOST   8192 /* Twice the longest line of an option file. */
 
 static const char *const printer[] = {"my_print_defaults", NULL};
 
@@ -281,47 +280,17 @@ static int choose_socket(struct reading *r, char why[static DATA_TEXT])
         return 0;
 }
 
-/* Starts my_print_defaults. Returns a descriptor from which to read its output, or a negative errno. */
-static int ask_options(const char *program, const char *file, bool errors, pid_t *ret_pid)
+/* Parses the output of my_print_defaults, and stores its last line in `last` for error messages. */
+static void parse_options(struct reading *r, char *text, char last[static DATA_TEXT])
 {
-        char option[DATA_PATH + 32];
-        char *argv[] = {(char *)program, option, (char *)"--mariadbd", NULL};
-        posix_spawn_file_actions_t actions;
-        int ends[2];
+        char option[OPTION_MOST] = "";
 
-        text_format(option, sizeof(option), "--defaults-file=%s", file);
-        if (pipe2(ends, O_CLOEXEC) == -1)
-                return -errno;
-        posix_spawn_file_actions_init(&actions);
-        posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO);
-        if (errors)
-                posix_spawn_file_actions_adddup2(&actions, ends[1], STDERR_FILENO);
-        int r = posix_spawn(ret_pid, program, &actions, NULL, argv, environ);
-        posix_spawn_file_actions_destroy(&actions);
-        close(ends[1]);
-        if (r != 0) {
-                close(ends[0]);
-                return -r;
-        }
-        return ends[0];
-}
+        while (text != NULL && text[0] != '\0') {
+                char *line = strsep(&text, "\n");
 
-static int read_options(struct reading *r, const char *program, char why[static DATA_TEXT])
-{
-        char line[OPTION_MOST], option[OPTION_MOST] = "", last[DATA_TEXT] = "";
-        int status = 0;
-        pid_t pid = 0;
-        int fd = ask_options(program, r->config->file, r->filtered == NULL, &pid);
-
-        if (fd < 0) {
-                text_format(why, DATA_TEXT, "cannot run %s: %s", program, data_error_text(-fd));
-                return fd;
-        }
-        FILE *from = fdopen(fd, "r");
-        while (from != NULL && fgets(line, sizeof(line), from) != NULL) {
                 line[strcspn(line, "\r\n")] = '\0';
                 if (line[0] != '\0')
-                        text_copy(last, sizeof(last), line);
+                        text_copy(last, DATA_TEXT, line);
                 if (strncmp(line, "--", 2) == 0) {
                         if (option[0] != '\0')
                                 take_line(r, option);
@@ -332,11 +301,41 @@ static int read_options(struct reading *r, const char *program, char why[static 
         }
         if (option[0] != '\0')
                 take_line(r, option);
-        if (from != NULL)
-                fclose(from);
-        while (waitpid(pid, &status, 0) == -1 && errno == EINTR)
-                ;
-        if (status == 0 && from != NULL)
+}
+
+static bool append_output(void *stream, const char *bytes, size_t n)
+{
+        return fwrite(bytes, 1, n, stream) == n;
+}
+
+static int read_options(struct reading *r, const char *program, char why[static DATA_TEXT])
+{
+        char option[DATA_PATH + 32], last[DATA_TEXT] = "", *text = NULL;
+        size_t size;
+        FILE *output = open_memstream(&text, &size);
+        struct child_run run = {.argv = (char *[]){(char *)program, option, "--mariadbd", NULL},
+                                .env = environ,
+                                .limit = PROGRAM_LIMIT,
+                                .foreground = true,
+                                .errors = r->filtered == NULL,
+                                .on_output = append_output,
+                                .user = output};
+
+        text_format(option, sizeof(option), "--defaults-file=%s", r->config->file);
+        int error = output != NULL ? child_run(&run) : -ENOMEM;
+        if (output != NULL && (fclose(output) != 0 || text == NULL))
+                error = -ENOMEM;
+        if (error == 0)
+                error = run.status == -1 ? -ETIMEDOUT : -run.exec_error;
+        if (error == 0)
+                parse_options(r, text, last);
+        free(text);
+        if (error != 0) {
+                text_format(why, DATA_TEXT, "cannot run %s: %s", program,
+                            error == -ETIMEDOUT ? "the program timed out" : data_error_text(-error));
+                return error;
+        }
+        if (run.status == 0)
                 return 0;
         text_format(why, DATA_TEXT, "cannot read the option file %s: %s", r->config->file, last);
         return -EINVAL;
@@ -516,13 +515,12 @@ int maria_config_identify(const struct data_settings *s, const char *server, uns
                 "the mariadb section supports only MariaDB; run MySQL and Percona Server with the OCF agent heartbeat:mysql instead (see haven-agents(5))";
         char output[1024], path[DATA_PATH + 16];
         unsigned major, minor, patch;
-        struct agent_run run = {.argv = (char *[]){(char *)server, "--no-defaults", "--version", NULL},
-                                .env = (char *[]){"PATH=/usr/bin:/bin", NULL},
-                                .limit = span_s(30),
+        struct child_run run = {.argv = (char *[]){(char *)server, "--no-defaults", "--version", NULL},
+                                .limit = PROGRAM_LIMIT,
                                 .errors = true,
                                 .output = output,
                                 .size = sizeof(output)};
-        int r = agent_run(&run);
+        int r = child_run(&run);
         const char *at = r == 0 ? strstr(output, " Ver ") : NULL;
 
         if (at == NULL || sscanf(at, " Ver %4u.%2u.%3u", &major, &minor, &patch) != 3) {

@@ -4,9 +4,9 @@
 #include "data/mariadb/mariadb.h"
 #include "data/mariadb/options.h"
 
-#include "agent/run.h"
 #include "base/file.h"
 #include "base/text.h"
+#include "child/run.h"
 #include "data/error_text.h"
 
 #include <ctype.h>
@@ -113,13 +113,12 @@ bool maria_validate(const struct data *d, char why[static DATA_TEXT])
 
         if (m->config.file[0] == '\0')
                 return true;
-        struct agent_run run = {.argv = validation_command(d),
-                                .env = (char *[]){"PATH=/usr/bin:/bin", NULL},
+        struct child_run run = {.argv = validation_command(d),
                                 .limit = LIMIT,
                                 .errors = true,
                                 .output = output,
                                 .size = sizeof(output)};
-        int r = agent_run(&run);
+        int r = child_run(&run);
         if (r == 0 && run.status != -1)
                 return judge(d, run.status, output, why);
         text_format(why, DATA_TEXT, "cannot check the options in %s: %s", m->config.file,

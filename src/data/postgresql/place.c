@@ -4,6 +4,7 @@
 
 #include "base/file.h"
 #include "base/text.h"
+#include "child/run.h"
 
 #include <ctype.h>
 #include <dirent.h>
@@ -17,7 +18,6 @@
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #define DEBIAN_DATA       "/var/lib/postgresql/"
@@ -26,48 +26,9 @@
 
 bool pg_capture(char *const argv[], char *to, size_t size, uint32_t ms)
 {
-        uint64_t until = data_now_ms() + ms;
-        int out[2], status = -1;
-        size_t n = 0;
+        struct child_run run = {.argv = argv, .limit = span_ms(ms), .output = to, .size = size};
 
-        to[0] = '\0';
-        if (pipe2(out, O_CLOEXEC) == -1)
-                return false;
-        pid_t pid = fork();
-        if (pid == 0) {
-                sigset_t none;
-                int nothing = open("/dev/null", O_RDWR);
-
-                sigemptyset(&none);
-                sigprocmask(SIG_SETMASK, &none, NULL);
-                setenv("LC_ALL", "C", 1);
-                dup2(nothing, STDIN_FILENO);
-                dup2(nothing, STDERR_FILENO);
-                dup2(out[1], STDOUT_FILENO);
-                execv(argv[0], argv);
-                _exit(127);
-        }
-        close(out[1]);
-        while (pid > 0) {
-                struct pollfd p = {.fd = out[0], .events = POLLIN};
-                uint64_t now = data_now_ms();
-                int ready = now < until ? poll(&p, 1, (int)(until - now)) : 0;
-                ssize_t r = -1;
-
-                if (ready == -1 && errno == EINTR)
-                        continue;
-                if (ready <= 0 || (r = read(out[0], to + n, size - 1 - n)) <= 0) {
-                        if (r != 0)
-                                kill(pid, SIGKILL);
-                        break;
-                }
-                n += (size_t)r;
-        }
-        to[n] = '\0';
-        close(out[0]);
-        while (pid > 0 && waitpid(pid, &status, 0) == -1 && errno == EINTR)
-                ;
-        return pid > 0 && WIFEXITED(status) && WEXITSTATUS(status) == 0;
+        return child_run(&run) == 0 && run.status == 0;
 }
 
 int pg_data_version(const struct data *d)

@@ -1,9 +1,9 @@
 /* Starts and stops the local PostgreSQL server on behalf of haven-data, and explains a failed start. */
 #include "data/postgresql/settings.h"
 
-#include "agent/run.h"
 #include "base/file.h"
 #include "base/text.h"
+#include "child/run.h"
 #include "data/error_text.h"
 #include "data/postgresql/history.h"
 #include "data/postgresql/layout.h"
@@ -218,18 +218,15 @@ static bool raise_wal_level(struct data *d)
                         (char[]){"--wal_level=replica"},
                         (char[]){"template1"},
                         NULL};
-        struct agent_run run = {.argv = argv,
-                                .env = (char *[]){(char[]){"LC_ALL=C"}, NULL},
-                                .limit = span_ms(STOP_MS),
-                                .output = output,
-                                .size = sizeof(output)};
+        struct child_run run = {
+                .argv = argv, .limit = span_ms(STOP_MS), .output = output, .size = sizeof(output)};
 
         if (!pg->control.wal_minimal)
                 return true;
         text_format(program, sizeof(program), "%s/postgres", pg->place.programs);
         text_format(config, sizeof(config), "--config_file=%s", pg->place.config);
         if (!pg->control.in_production && pg_is_absent(pg_path(d, "standby.signal", path)) &&
-            agent_run(&run) == 0)
+            child_run(&run) == 0)
                 pg_control_read(d);
         if (pg->control.wal_minimal)
                 data_text(d, "cannot start the server, because it last ran with wal_level = minimal; "

@@ -2,9 +2,9 @@
  * (settings.h). */
 #include "data/postgresql/settings.h"
 
-#include "agent/run.h"
 #include "base/file.h"
 #include "base/text.h"
+#include "child/run.h"
 #include "data/error_text.h"
 #include "data/postgresql/delay.h"
 #include "data/postgresql/history.h"
@@ -78,8 +78,7 @@ static void validate(struct data *d)
         char program[PG_PATH], config[PG_PATH], output[4096];
         char *argv[] = {program, (char[]){"-D"}, d->settings.data, (char[]){"-c"},
                         config,  (char[]){"-C"}, (char[]){"port"}, NULL};
-        struct agent_run run = {.argv = argv,
-                                .env = (char *[]){(char[]){"LC_ALL=C"}, NULL},
+        struct child_run run = {.argv = argv,
                                 .limit = PROGRAM_LIMIT,
                                 .errors = true,
                                 .output = output,
@@ -87,7 +86,7 @@ static void validate(struct data *d)
 
         text_format(program, sizeof(program), "%s/postgres", pg->place.programs);
         text_format(config, sizeof(config), "config_file=%s", pg->place.config);
-        f->validated = agent_run(&run) == 0 && run.status != -1;
+        f->validated = child_run(&run) == 0 && run.status != -1;
         f->digest = f->conf.digest;
         f->error_until = data_now_ms() + ERROR_MS;
         f->error[0] = '\0';

@@ -1,11 +1,11 @@
 /* Builds the arguments and the environment of check commands and helper programs. Runs in haven-checker. */
 #include "monitor/kinds/command_words.h"
 
+#include "child/environment.h"
+
 #include <assert.h>
 #include <stdio.h>
 #include <string.h>
-
-#define NORMAL_PATH "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 
 static void put(struct command_words *r, uint16_t *count, const char *text)
 {
@@ -87,7 +87,7 @@ static void put_command(struct command_words *r, const struct config_check *c,
         for (char **h = k->hosts; h != NULL && *h != NULL; h++)
                 put(r, &r->head.arguments, *h);
         settings = r->n;
-        put(r, &r->head.settings, NORMAL_PATH);
+        put(r, &r->head.settings, CHILD_PATH_VARIABLE);
         put(r, &r->head.settings, "LANG=C");
         if (k->style == COMMAND_MON)
                 put_mon(r, c, past);

@@ -7,7 +7,7 @@ if pq.found()
                                      '../../../src/data/postgresql/slots.c', '../../../src/data/postgresql/wait.c',
                                      '../../../src/data/postgresql/archive.c', '../../../src/data/postgresql/files.c', '../../../src/data/postgresql/keep.c',
                                      '../../../src/data/postgresql/wal.c', '../../../src/data/postgresql/warnings.c',
-                                     dependencies: [data_talk, cmocka, pq.as_system()]))
+                                     dependencies: [child_blocking, data_talk, cmocka, pq.as_system()]))
   test('data-postgresql-marks', executable('test-data-postgresql-marks', 'postgresql_marks_test.c', '../../../src/data/postgresql/files.c',
                                            '../../../src/data/postgresql/keep.c', '../../../src/data/postgresql/unlogged.c',
                                            '../../../src/data/postgresql/wal.c', dependencies: [data_talk, cmocka, pq.as_system()]))

@@ -3,9 +3,9 @@
 #include "data/postgresql/layout.h"
 #include "data/postgresql/settings.h"
 
-#include "agent/run.h"
 #include "base/file.h"
 #include "base/text.h"
+#include "child/run.h"
 
 #include <ftw.h>
 #include <setjmp.h>
@@ -74,7 +74,7 @@ uint64_t data_now_ms(void)
 {
         return 0;
 }
-int agent_run(struct agent_run *run)
+int child_run(struct child_run *run)
 {
         text_copy(run->output, run->size, rejection == NULL ? "" : rejection);
         run->status = rejection != NULL;
