@@ -1,11 +1,11 @@
-/* Runs a child process, such as haven-checker or an alert program, and reports its exit in the event loop. See
- * supervised.h for helpers that are restarted, and run.h for callers that can wait.
+/* Runs a child process, such as haven-checker or an alert program, and reports its exit in the event loop.
+ * See supervised.h for helpers that are restarted, and run.h for callers that can wait.
  *
  * The child does not inherit haven-core's special settings. It starts with the normal scheduling class, nice
  * 0, no protection from the OOM killer, default signal handling, its own session, and only the given
  * descriptors. The event loop never waits for execve(), and thus for the disk that holds the executable.
- * Unless the child is contained, a separate thread creates it (birth.h). The exit is detected through a pidfd.
- * No other code in the process may reap children with waitpid(-1). */
+ * Unless the child is contained, a separate thread creates it (birth.h). The exit is detected through a
+ * pidfd. No other code in the process may reap children with waitpid(-1). */
 #pragma once
 
 #include <stdbool.h>
@@ -18,13 +18,13 @@ struct child;
  * child` is freed automatically after the call. */
 typedef void child_exit_fn(void *user, int status);
 
-/* The status of a contained or adopted process that this process could not reap. Do not pass this value to the
- * child_status_*() functions. */
+/* The status of a contained or adopted process that this process could not reap. Do not pass this value to
+ * the child_status_*() functions. */
 #define CHILD_STATUS_UNKNOWN (-1)
 
 /* Options for the processes of resources. A contained process exists when child_start() returns, so that it
- * cannot be created after its resource has been stopped. It gets umask 022, exactly the given environment, and
- * the parent's OOM score adjustment. If the program cannot be executed, the child prints the cause to its
+ * cannot be created after its resource has been stopped. It gets umask 022, exactly the given environment,
+ * and the parent's OOM score adjustment. If the program cannot be executed, the child prints the cause to its
  * standard error and exits with status 127. */
 struct child_containment {
         const char *cgroup; /* The directory of the cgroup, or "" for none. */
@@ -52,9 +52,9 @@ struct child_setup {
 /* Starts the child. Returns 0, or a negative errno, in which case `on_exit` is never called. A failure to
  * execute the program is reported later, through `on_exit`. */
 int child_start(const struct child_setup *setup, struct child **ret_child);
-/* Monitors an existing process, such as one that an earlier haven-core has started. Takes ownership of `pidfd`,
- * even on failure. Another process can reap an adopted one, so signal it only with child_signal_process().
- * Returns 0 or -ENOMEM. */
+/* Monitors an existing process, such as one that an earlier haven-core has started. Takes ownership of
+ * `pidfd`, even on failure. Another process can reap an adopted one, so signal it only with
+ * child_signal_process(). Returns 0 or -ENOMEM. */
 int child_adopt(uv_loop_t *loop, pid_t pid, int pidfd, child_exit_fn *on_exit, void *user,
                 struct child **ret_child);
 /* Returns the PID, or 0 if the process has not been created yet. */
@@ -77,6 +77,7 @@ int child_status_error(int status);
 /* Describes a status, for example as "exit status 3", "killed by signal 9 (Killed)" or "cannot execute: No
  * such file or directory". Returns `text`. */
 const char *child_status_format(int status, char text[static CHILD_STATUS_TEXT]);
-/* Describes the status of a contained process as a verb phrase, such as "exited with status 3" or "was killed by
- * SIGSEGV (11)". Exit status 128 + N counts as signal N, as shells and haven-guard report it. Returns `text`. */
+/* Describes the status of a contained process as a verb phrase, such as "exited with status 3" or "was killed
+ * by SIGSEGV (11)". Exit status 128 + N counts as signal N, as shells and haven-guard report it. Returns
+ * `text`. */
 const char *child_status_phrase(int status, char text[static CHILD_STATUS_TEXT]);

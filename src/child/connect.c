@@ -12,8 +12,8 @@
 #define SOCKET_FD 3
 #define EXTRA_FD  4
 
-/* The descriptors are first duplicated to higher numbers. Otherwise, if one already had its target number, dup2()
- * would do nothing and leave the close-on-exec flag set. */
+/* The descriptors are first duplicated to higher numbers. Otherwise, if one already had its target number,
+ * dup2() would do nothing and leave the close-on-exec flag set. */
 static _Noreturn void execute(const char *program, char *const *argv, int socket_fd, int extra_fd)
 {
         int socket_copy = fcntl(socket_fd, F_DUPFD_CLOEXEC, EXTRA_FD + 1);

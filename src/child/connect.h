@@ -1,5 +1,5 @@
-/* Starts one of haven's helpers from a single-threaded command-line tool, which then exchanges messages with the
- * helper over a blocking socket. Event loops use supervised.h instead. */
+/* Starts one of haven's helpers from a single-threaded command-line tool, which then exchanges messages with
+ * the helper over a blocking socket. Event loops use supervised.h instead. */
 #pragma once
 
 #include <sys/types.h>

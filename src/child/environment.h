@@ -1,5 +1,5 @@
-/* The default environment of the programs that haven runs. The environment is fixed, so that a program behaves
- * the same regardless of how havend was started. */
+/* The default environment of the programs that haven runs. The environment is fixed, so that a program
+ * behaves the same regardless of how havend was started. */
 #pragma once
 
 #include <stddef.h>

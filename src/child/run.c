@@ -80,8 +80,8 @@ static bool deliver(struct child_run *run, const char *bytes, size_t n)
         return !run->on_output || run->on_output(run->user, bytes, n);
 }
 
-/* Reads only the output that is already in the pipe, so that a process that prints continuously cannot delay the
- * caller. Returns false if the output cannot be read or `on_output` rejects it. */
+/* Reads only the output that is already in the pipe, so that a process that prints continuously cannot delay
+ * the caller. Returns false if the output cannot be read or `on_output` rejects it. */
 static bool read_available(struct child_run *run, int fd)
 {
         char bytes[4096];

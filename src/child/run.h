@@ -7,8 +7,8 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* By default, the program runs in its own session and in the root directory. It has no blocked signals, and its
- * standard descriptors are connected to /dev/null. */
+/* By default, the program runs in its own session and in the root directory. It has no blocked signals, and
+ * its standard descriptors are connected to /dev/null. */
 struct child_run {
         char *const *argv; /* argv[0] is the path of the program. */
         bool search_path;  /* Look up argv[0] in the caller's PATH instead. */
@@ -16,7 +16,8 @@ struct child_run {
         span limit;        /* The time limit, or SPAN_FOREVER. */
         /* Keep the caller's session, working directory and standard descriptors, as a shell would. */
         bool foreground;
-        /* Optional. Runs in the child just before execve(), where only async-signal-safe calls are allowed. */
+        /* Optional. Runs in the child just before execve(), where only async-signal-safe calls are
+         * allowed. */
         void (*prepare)(void);
         int input; /* The descriptor for standard input, or 0 for the default. */
 
@@ -35,8 +36,8 @@ struct child_run {
 };
 
 /* Runs the program and collects its output. Returns 0, or a negative errno if no process can be created or
- * monitored. The function returns when the program exits, not at the end of the output, because processes that
- * the program has started might keep the pipe open. */
+ * monitored. The function returns when the program exits, not at the end of the output, because processes
+ * that the program has started might keep the pipe open. */
 int child_run(struct child_run *run);
 
 /* Runs a system tool with the defaults, and stores its output and error messages in `text`. Returns the exit

@@ -1,6 +1,6 @@
 /* Supervises a long-running helper process, such as haven-disk or haven-checker, from the event loop. This
- * module starts the process (child.h), connects a message socket (SOCK_SEQPACKET) to its descriptor 3, cleans up
- * after its exit, and delays its restart. The owner defines the messages and decides whether to restart.
+ * module starts the process (child.h), connects a message socket (SOCK_SEQPACKET) to its descriptor 3, cleans
+ * up after its exit, and delays its restart. The owner defines the messages and decides whether to restart.
  *
  * No function blocks or invokes a callback. A callback may call any of the functions. */
 #pragma once
@@ -46,19 +46,21 @@ struct supervised {
         instant restart_at;
 };
 
-/* Initializes `s` without starting a process. Returns 0, or -ENOMEM, which is possible only with `on_restart`. */
+/* Initializes `s` without starting a process. Returns 0, or -ENOMEM, which is possible only with
+ * `on_restart`. */
 int supervised_init(struct supervised *s, const struct supervised_setup *setup);
-/* Closes the socket and releases all resources. `s` may be all zeros, and supervised_init() may have failed. A
- * process that has not been stopped is left running. The event loop must run once more to release the
+/* Closes the socket and releases all resources. `s` may be all zeros, and supervised_init() may have failed.
+ * A process that has not been stopped is left running. The event loop must run once more to release the
  * handles. */
 void supervised_done(struct supervised *s);
 
-/* Starts the process, which must not be running, and cancels a pending restart. This module supplies the fields
- * `loop`, `extra_fd`, `on_exit` and `user` of `program`. Returns 0 or a negative errno, like child_start(). */
+/* Starts the process, which must not be running, and cancels a pending restart. This module supplies the
+ * fields `loop`, `extra_fd`, `on_exit` and `user` of `program`. Returns 0 or a negative errno, like
+ * child_start(). */
 int supervised_start(struct supervised *s, const struct child_setup *program);
 /* Closes the socket, and kills the process group unless the process exits within `grace_ms` (0 kills it
- * immediately). `on_exit` is not called, and a new process may be started at once. Does nothing if no process is
- * running. */
+ * immediately). `on_exit` is not called, and a new process may be started at once. Does nothing if no process
+ * is running. */
 void supervised_stop(struct supervised *s, uint64_t grace_ms);
 /* Closes the socket, which asks a helper to exit. `on_exit` reports the exit. */
 void supervised_disconnect(struct supervised *s);

@@ -65,7 +65,8 @@ static bool add_output(void *user, const char *bytes, size_t n)
         return true;
 }
 
-/* Runs in the child. Undoes the settings of haven-mirror, and makes the command terminate with haven-mirror. */
+/* Runs in the child. Undoes the settings of haven-mirror, and makes the command terminate with
+ * haven-mirror. */
 static void prepare_command(void)
 {
         signal(SIGPIPE, SIG_DFL);
