@@ -19,7 +19,6 @@
 #define CONNECT_TIME span_s(5) /* timeout for each address */
 #define ANSWER_TIME  span_s(20)
 #define PARCEL_TIME  span_s(90)
-#define WHERE        300
 
 static int fail(const char *format, ...) __attribute__((format(printf, 1, 2)));
 

@@ -108,13 +108,6 @@ const char *forward_name(enum forward forward)
         return names[forward];
 }
 
-const char *tunnel_name(enum tunnel tunnel)
-{
-        static const char *const names[] = {"ipip", "gue", "gre"};
-
-        return names[tunnel];
-}
-
 const char *protocol_name(uint8_t protocol)
 {
         switch (protocol) {

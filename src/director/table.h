@@ -12,8 +12,6 @@
 #include <stddef.h>
 #include <stdint.h>
 
-#define WEIGHT_MOST 65535 /* ipvsadm's limit; keeps the sums in the wrr scheduler far from overflow */
-
 /* Identifies a virtual service, either by protocol, address and port, or by firewall mark. */
 struct virtual_key {
         sa_family_t family; /* AF_INET or AF_INET6 */
@@ -139,7 +137,6 @@ int changes_of_service(const struct virtual_service *wanted, const struct virtua
                        struct changes *to);
 
 const char *forward_name(enum forward forward); /* "masq", "direct", "tunnel" */
-const char *tunnel_name(enum tunnel tunnel);    /* "ipip", "gue", "gre" */
 const char *protocol_name(uint8_t protocol);    /* "tcp", "udp", "sctp" */
 /* Size of a formatted key, such as "tcp 10.0.0.111:80", "udp [fd00::1]:53", "mark 7" or "mark6 7". */
 #define VIRTUAL_TEXT 72

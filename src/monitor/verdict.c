@@ -2,8 +2,6 @@
 #include "monitor/verdict.h"
 
 #include <assert.h>
-#include <errno.h>
-#include <string.h>
 
 static const char *const state_name[VERDICT_STATES] = {"unknown", "up", "down"};
 
@@ -64,14 +62,4 @@ const char *verdict_name(enum verdict_state state)
 {
         assert(state < VERDICT_STATES);
         return state_name[state];
-}
-
-int verdict_parse(const char *name, enum verdict_state *ret_state)
-{
-        for (int i = 0; i < VERDICT_STATES; i++)
-                if (strcmp(name, state_name[i]) == 0) {
-                        *ret_state = (enum verdict_state)i;
-                        return 0;
-                }
-        return -EINVAL;
 }

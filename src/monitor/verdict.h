@@ -41,5 +41,3 @@ bool verdict_step(struct verdict *v, int rise, int fall, enum finding finding, i
 
 /* Returns "unknown", "up" or "down". */
 const char *verdict_name(enum verdict_state state);
-/* Parses a name from verdict_name(). Returns 0, or -EINVAL for any other string. */
-int verdict_parse(const char *name, enum verdict_state *ret_state);

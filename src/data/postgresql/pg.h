@@ -21,7 +21,6 @@
 #define PG_FOREIGN_FILE  "haven.foreign"
 /* A synchronous_standby_names that no replica matches, so that no commit is acknowledged. */
 #define PG_NOBODY       "FIRST 1 (\"-\")"
-#define PG_SAID         2048
 #define PG_PATH         (DATA_PATH + 512)
 #define PG_WAL_NAME     64
 #define PG_WARNING_TEXT 300

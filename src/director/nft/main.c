@@ -24,8 +24,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define FORGET      "forget "
-#define COMMAND_MAX 512
+#define FORGET "forget "
 
 struct forgotten {
         struct nft_connections *list;
