@@ -3,7 +3,7 @@
  * use it without contacting haven-core. */
 #include "core/core.h"
 
-#include "base/file.h"
+#include "base/boot_id.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "lib/page.h"
@@ -94,8 +94,12 @@ static int page_make(const char *path, struct page_writer *w)
 
 static void describe(const struct core *core, struct page *p)
 {
-        if (file_read("/proc/sys/kernel/random/boot_id", p->boot, sizeof(p->boot) - 1) > 0)
-                p->boot[strcspn(p->boot, "\n")] = '\0';
+        char boot[BOOT_ID_SIZE];
+
+        if (boot_id_read(boot) > 0) {
+                boot[strcspn(boot, "\n")] = '\0';
+                text_copy(p->boot, sizeof(p->boot), boot);
+        }
         text_copy(p->cgroup_root, sizeof(p->cgroup_root), core->inherited.ledger->cgroup_root);
 }
 

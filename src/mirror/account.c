@@ -4,7 +4,7 @@
  * in mirror.h. */
 #include "mirror/mirror.h"
 
-#include "base/file.h"
+#include "base/boot_id.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "mirror/content.h"
@@ -16,8 +16,6 @@
 #include <sodium.h>
 #include <string.h>
 #include <unistd.h>
-
-#define BOOT 40
 
 /* The named values that this file keeps in the manifest:
  *   seed         The seed of the content hashes.
@@ -33,13 +31,6 @@
  *   opened       The newest timeline that this node began; 0 once it has replicated another.
  *   rebuilt      1 while account_is_rebuilt() is true.
  *   seen         The newest timeline that this node has begun or replicated (M10). */
-
-static void read_boot(char boot[static BOOT])
-{
-        ssize_t n = file_read("/proc/sys/kernel/random/boot_id", boot, BOOT - 1);
-
-        boot[n > 0 ? n : 0] = '\0';
-}
 
 bool account_seed(struct mirror *m, const uint8_t *seed)
 {
@@ -111,9 +102,9 @@ static void lack_left(struct mirror *m, const struct lines *mine)
 
 static bool has_booted_since(struct manifest *m)
 {
-        char boot[BOOT], then[BOOT] = "";
+        char boot[BOOT_ID_SIZE], then[BOOT_ID_SIZE] = "";
 
-        read_boot(boot);
+        boot_id_read(boot);
         manifest_bytes(m, "boot", then, sizeof(then) - 1);
         return !boot[0] || strcmp(boot, then) != 0;
 }
@@ -319,7 +310,7 @@ void account_settle(struct mirror *m, struct lines *ret_mine)
 int account_open(struct mirror *m, uint64_t heard, uint64_t *ret_line, struct lines *ret_past,
                  uint64_t *ret_before)
 {
-        char boot[BOOT];
+        char boot[BOOT_ID_SIZE];
         struct lines mine;
 
         *ret_before = goes_on(m, heard);
@@ -333,7 +324,7 @@ int account_open(struct mirror *m, uint64_t heard, uint64_t *ret_line, struct li
         uint64_t seen = manifest_number(m->manifest, "seen");
         uint64_t line = lines_begin(&mine, seen > heard ? seen : heard, (uint16_t)randombytes_random());
         manifest_restamp(m->manifest, &mine, (struct stamp){.line = line, .version = 1});
-        read_boot(boot);
+        boot_id_read(boot);
         manifest_set_bytes(m->manifest, "boot", boot, strlen(boot));
         manifest_set_bytes(m->manifest, "epoch", m->epoch, strlen(m->epoch));
         manifest_set_number(m->manifest, "line", line);

@@ -7,6 +7,7 @@
  * moment when haven-core stopped. */
 #include "monitor/checker_inside.h"
 
+#include "base/boot_id.h"
 #include "base/bytes.h"
 #include "base/file.h"
 #include "base/text.h"
@@ -18,13 +19,12 @@
 #include <string.h>
 #include <unistd.h>
 
-#define SAVED_MAGIC  0x68766b33 /* "hvk3" */
-#define TIMELESS     0x68766b32 /* "hvk2", written by older releases, has no time field. */
-#define BOOT_ID_SIZE 36
-#define TIME_AT      (4 + BOOT_ID_SIZE)
-#define HEAD_SIZE    (TIME_AT + 8 + 4)
-#define ENTRY_SIZE   (4 + 8 + 19)
-#define KEEP_MS      100 /* Delay before saving, so that a burst of changes becomes one write. */
+#define SAVED_MAGIC 0x68766b33 /* "hvk3" */
+#define TIMELESS    0x68766b32 /* "hvk2", written by older releases, has no time field. */
+#define TIME_AT     (4 + BOOT_ID_LENGTH)
+#define HEAD_SIZE   (TIME_AT + 8 + 4)
+#define ENTRY_SIZE  (4 + 8 + 19)
+#define KEEP_MS     100 /* Delay before saving, so that a burst of changes becomes one write. */
 
 /* How long saved states remain valid. This covers a restart of haven-core by the supervisor, by an operator
  * or for an upgrade. A check with a longer interval remains valid for that interval. */
@@ -32,11 +32,11 @@ static const span good_for = {15 * 1000 * 1000};
 
 /* Reads the kernel's boot ID, which is stored with the saved states. The saved times (`instant`) count from
  * boot, so the file must not be used after a reboot. Returns 0 or a negative errno. */
-static int read_boot_id(char id[static BOOT_ID_SIZE + 1])
+static int read_boot_id(char id[static BOOT_ID_SIZE])
 {
-        ssize_t n = file_read("/proc/sys/kernel/random/boot_id", id, BOOT_ID_SIZE + 1);
+        ssize_t n = boot_id_read(id);
 
-        return n < 0 ? (int)n : n < BOOT_ID_SIZE ? -EIO : 0; /* The ID is followed by a newline. */
+        return n < 0 ? (int)n : n < BOOT_ID_LENGTH ? -EIO : 0;
 }
 
 static struct checker *keeper_of(struct checker *c)
@@ -48,7 +48,7 @@ static int write_all(const struct checker *c, const char *path)
 {
         size_t count = c->wanted.count + (c->as_users != NULL ? c->as_users->wanted.count : 0);
         size_t size = HEAD_SIZE + count * ENTRY_SIZE;
-        char boot[BOOT_ID_SIZE + 1];
+        char boot[BOOT_ID_SIZE];
         struct wanted *w;
         struct writer to;
         uint8_t *bytes;
@@ -61,7 +61,7 @@ static int write_all(const struct checker *c, const char *path)
                 return -ENOMEM;
         writer_init(&to, bytes, size);
         put_u32(&to, SAVED_MAGIC);
-        put_bytes(&to, boot, BOOT_ID_SIZE);
+        put_bytes(&to, boot, BOOT_ID_LENGTH);
         put_u64(&to, (uint64_t)instant_now().us);
         put_u32(&to, (uint32_t)count);
         for (const struct checker *each = c; each != NULL; each = each->as_users)
@@ -178,9 +178,9 @@ static int take_saved(struct checker *c, struct reader *from)
 
 static int take_all(struct checker *c, struct reader *from)
 {
-        char boot[BOOT_ID_SIZE + 1];
+        char boot[BOOT_ID_SIZE];
         uint32_t magic = get_u32(from);
-        const uint8_t *saved_boot = get_bytes(from, BOOT_ID_SIZE);
+        const uint8_t *saved_boot = get_bytes(from, BOOT_ID_LENGTH);
         instant now = instant_now(), at = now;
 
         if (magic == SAVED_MAGIC)
@@ -192,7 +192,7 @@ static int take_all(struct checker *c, struct reader *from)
                 return r;
         if ((magic != SAVED_MAGIC && magic != TIMELESS) || from->failed)
                 return -EBADMSG;
-        if (memcmp(boot, saved_boot, BOOT_ID_SIZE) != 0)
+        if (memcmp(boot, saved_boot, BOOT_ID_LENGTH) != 0)
                 return -ESTALE;
         if (at.us < 0 || !instant_reached(now, at))
                 return -EBADMSG;

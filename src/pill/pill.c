@@ -1,15 +1,14 @@
 /* Encodes and decodes the poison pill blocks on the shared disk, for haven-pill and haven-fence-disk. */
 #include "pill/pill.h"
 
+#include "base/boot_id.h"
 #include "base/bytes.h"
 
 #include <assert.h>
 #include <errno.h>
-#include <fcntl.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 #define LIFE_MAGIC  0x4856444cU /* "HVDL" */
 #define PILLS_MAGIC 0x48564450U /* "HVDP" */
@@ -162,16 +161,12 @@ enum disk_refusal disk_pills_decode(const uint8_t block[static DISK_BLOCK],
 
 int pill_boot(uint8_t ret_boot[static PILL_BOOT])
 {
-        char text[64];
+        char text[BOOT_ID_SIZE];
         size_t n;
-        int fd = open("/proc/sys/kernel/random/boot_id", O_RDONLY | O_CLOEXEC);
+        ssize_t got = boot_id_read(text);
 
-        if (fd == -1)
-                return -errno;
-        ssize_t got = read(fd, text, sizeof(text));
-        close(fd);
-        if (got <= 0)
-                return got == 0 ? -EBADMSG : -errno;
+        if (got < 0)
+                return (int)got;
         if (sodium_hex2bin(ret_boot, PILL_BOOT, text, (size_t)got, "-\n", &n, NULL) != 0 || n != PILL_BOOT)
                 return -EBADMSG;
         return 0;

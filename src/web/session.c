@@ -2,7 +2,7 @@
  * restart. */
 #include "web/session.h"
 
-#include "base/file.h"
+#include "base/boot_id.h"
 #include "base/instant.h"
 #include "base/log.h"
 #include "base/text.h"
@@ -21,7 +21,6 @@
 /* The base of the cookie name. Browsers accept a cookie whose name begins with "__Host-" only over TLS, and
  * only for this exact host. */
 #define COOKIE "__Host-haven"
-#define BOOT   "/proc/sys/kernel/random/boot_id"
 
 /* The session table. It is also written to a file, from which the next haven-web restores it. */
 static struct kept {
@@ -65,7 +64,7 @@ void session_open(const char *run_dir)
         static struct kept before;
 
         snprintf(path, sizeof(path), "%s/" PATH_LOGINS, run_dir);
-        if (file_read(BOOT, kept.boot, sizeof(kept.boot) - 1) > 0)
+        if (boot_id_read(kept.boot) > 0)
                 file = open(path, O_RDWR | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
         text_format(cookie, sizeof(cookie), COOKIE "-%08x", text_id(kept.boot) ^ text_id(run_dir));
         if (file == -1) {

@@ -5,7 +5,7 @@
  * (sync_relay_log = 1). */
 #include "data/mariadb/note.h"
 
-#include "base/file.h"
+#include "base/boot_id.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "data/error_text.h"
@@ -36,11 +36,9 @@ static struct note read_note(const struct data_memory *memory)
 
 void maria_boot_id(char boot[static MARIA_BOOT])
 {
-        char text[64] = "";
+        char id[BOOT_ID_SIZE];
 
-        if (file_read("/proc/sys/kernel/random/boot_id", text, sizeof(text) - 1) < MARIA_BOOT)
-                text_copy(text, sizeof(text), UNKNOWN);
-        text_copy(boot, MARIA_BOOT, text);
+        text_copy(boot, MARIA_BOOT, boot_id_read(id) < MARIA_BOOT ? UNKNOWN : id);
 }
 
 bool maria_note_is_older(struct data *d, const struct gtid_set *position)

@@ -4,3 +4,4 @@ test('base-running', executable('test-base-running', 'running_test.c', dependenc
 test('dependencies', pytest, args: ['-q', '-p', 'no:cacheprovider', files('dependencies_test.py')], timeout: 120)
 test('code-changes', pytest, args: ['-q', '-p', 'no:cacheprovider', files('code_changes_test.py')], timeout: 120)
 test('base-redact', executable('test-base-redact', 'redact_test.c', dependencies: [base, cmocka]))
+test('base-boot-id', executable('test-base-boot-id', 'boot_id_test.c', dependencies: [base, cmocka]))
