@@ -2,13 +2,13 @@
  * ones. */
 #include "core/held.h"
 
+#include "base/clock.h"
 #include "base/duration.h"
 #include "base/log.h"
 #include "core/core.h"
 
 #include <stdio.h>
 #include <stdlib.h>
-#include <time.h>
 
 #define TELL_EVERY span_s(60)
 
@@ -20,14 +20,6 @@ struct held {
         span most;
         instant next_told;
 };
-
-static int64_t worked_us(void)
-{
-        struct timespec ts;
-
-        clock_gettime(CLOCK_THREAD_CPUTIME_ID, &ts);
-        return ts.tv_sec * 1000000LL + ts.tv_nsec / 1000;
-}
 
 static void tell(struct core *core, span took, span work, span quarter)
 {
@@ -49,7 +41,7 @@ static void on_turn(uv_prepare_t *turn)
         uint64_t now = uv_hrtime(), idle = uv_metrics_idle_time(core->loop);
         span took = span_us((int64_t)((now - h->at) - (idle - h->idle)) / 1000);
         span quarter = span_us(cluster_timing(core->brain).lease.us / 4);
-        int64_t worked = worked_us();
+        int64_t worked = clock_now_us(CLOCK_THREAD_CPUTIME_ID);
         span work = span_us(worked - h->worked);
         instant at = instant_now();
 
@@ -76,7 +68,7 @@ void core_held_open(struct core *core)
         core->held = h;
         h->turn.data = core;
         h->at = uv_hrtime();
-        h->worked = worked_us();
+        h->worked = clock_now_us(CLOCK_THREAD_CPUTIME_ID);
         uv_prepare_init(core->loop, &h->turn);
         uv_prepare_start(&h->turn, on_turn);
         uv_unref((uv_handle_t *)&h->turn);

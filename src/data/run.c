@@ -1,6 +1,7 @@
 /* Starts and reaps the child processes of haven-data: the background jobs and the database server. */
 #include "data/run.h"
 
+#include "base/clock.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -11,7 +12,6 @@
 #include <string.h>
 #include <sys/prctl.h>
 #include <sys/wait.h>
-#include <time.h>
 #include <unistd.h>
 
 #define GRACE_MS        5000
@@ -20,10 +20,7 @@
 
 uint64_t data_now_ms(void)
 {
-        struct timespec t;
-
-        clock_gettime(CLOCK_BOOTTIME, &t);
-        return (uint64_t)t.tv_sec * 1000 + (uint64_t)t.tv_nsec / 1000000;
+        return (uint64_t)clock_now_ms(CLOCK_BOOTTIME);
 }
 
 static int oom_file = -1;

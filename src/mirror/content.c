@@ -2,6 +2,7 @@
  * changing (M4). */
 #include "mirror/content.h"
 
+#include "base/clock.h"
 #include "base/text.h"
 #include "mirror/attributes.h"
 #include "mirror/backlog.h"
@@ -29,14 +30,6 @@
 /* Number of pairs of test writes in content_learn(). A clock tick may fall between the two writes of one pair
  * by chance, but not between those of every pair. */
 #define TRIES 100
-
-static int64_t now_ns(clockid_t clock)
-{
-        struct timespec t;
-
-        clock_gettime(clock, &t);
-        return item_time(&t);
-}
 
 /* --- Timestamp granularity of the file system --- */
 
@@ -75,7 +68,7 @@ int64_t content_rest(void)
 
 static bool is_fresh(int64_t ctime)
 {
-        int64_t age = now_ns(CLOCK_REALTIME_COARSE) - ctime, rest = two_ticks();
+        int64_t age = clock_now_ns(CLOCK_REALTIME_COARSE) - ctime, rest = two_ticks();
 
         return age < rest && age > -rest;
 }
@@ -151,7 +144,7 @@ static enum content_read read_busy(struct look *l, int fd, const char *dir, cons
                                    int64_t *ret_ctime)
 {
         uint8_t again[MIRROR_HASH];
-        int64_t began = now_ns(CLOCK_MONOTONIC);
+        int64_t began = clock_now_ns(CLOCK_MONOTONIC);
         struct stat st;
         uint64_t n = 0, m = 0;
 
@@ -161,7 +154,7 @@ static enum content_read read_busy(struct look *l, int fd, const char *dir, cons
         bool alike = hash_file(l, fd, i->size, i->hash, &n) == 0 &&
                      hash_file(l, fd, i->size, again, &m) == 0 && n == m &&
                      memcmp(i->hash, again, MIRROR_HASH) == 0;
-        int64_t now = now_ns(CLOCK_MONOTONIC);
+        int64_t now = clock_now_ns(CLOCK_MONOTONIC);
         /* Make scans skip the file for a while even if the hashes differ. Otherwise a large file that is
          * rewritten in place would be read continuously. */
         busy_took(l->busy, dir, name, now, now - began);
@@ -222,7 +215,7 @@ static enum content_read read_calm(struct look *l, int fd, uint64_t seen, struct
                 (void)sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE);
         take(&before, i);
         bool written =
-                writer == WRITER_THERE && now_ns(CLOCK_REALTIME) - item_time(&before.st_ctim) < LONGEST;
+                writer == WRITER_THERE && clock_now_ns(CLOCK_REALTIME) - item_time(&before.st_ctim) < LONGEST;
         int error = hash_file(l, fd, i->size, i->hash, &n);
         if (error && error != -ECANCELED) {
                 errno = -error;
@@ -246,7 +239,7 @@ static bool read_grown(struct look *l, int fd, const char *dir, const char *name
                 return false;
         int64_t ctime = item_time(&before.st_ctim);
         bool closed = find_writer(fd) == WRITER_NONE, fresh = is_fresh(ctime) && (!closed || !tells_apart);
-        if (fresh && !busy_note(l->busy, dir, name, now_ns(CLOCK_MONOTONIC), 0))
+        if (fresh && !busy_note(l->busy, dir, name, clock_now_ns(CLOCK_MONOTONIC), 0))
                 return false; /* The writer may be about to finish. */
         if (!growth_read(l, fd, dir, name, &before, i->hash))
                 return false;
@@ -337,14 +330,14 @@ static bool is_half(struct look *l, int fd, const char *dir, const char *name, i
 enum content_read content_in_place(struct look *l, int file, const char *dir, const char *name, uint64_t seen,
                                    int64_t size, struct item *ret_item, int64_t *ret_ctime)
 {
-        int64_t now = now_ns(CLOCK_MONOTONIC);
+        int64_t now = clock_now_ns(CLOCK_MONOTONIC);
         bool is_small = size >= 0 && size < WORTH;
         bool grown = !is_small && read_grown(l, file, dir, name, seen, ret_item, ret_ctime);
         enum content_read r = grown ? CONTENT_READ
                               : !is_small && is_half(l, file, dir, name, now)
                                       ? CONTENT_PARTIAL
                                       : read_calm(l, file, seen, ret_item, ret_ctime);
-        int64_t took = now_ns(CLOCK_MONOTONIC) - now;
+        int64_t took = clock_now_ns(CLOCK_MONOTONIC) - now;
         if (r == CONTENT_READ && *ret_ctime == 0 && (grown || took > LARGE))
                 busy_took(l->busy, dir, name, now + took, took);
         else if (r == CONTENT_READ)
@@ -359,7 +352,7 @@ enum content_read content_of(struct look *l, int fd, const char *dir, const char
                              struct item *ret_item, int64_t *ret_ctime)
 {
         int file = openat(fd, name, O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_NOATIME | O_CLOEXEC);
-        int64_t now = now_ns(CLOCK_MONOTONIC);
+        int64_t now = clock_now_ns(CLOCK_MONOTONIC);
 
         /* O_NOATIME is refused for another user's file unless this process is root. */
         if (file == -1 && errno == EPERM)

@@ -1,6 +1,7 @@
 /* Scans a tree and records the differences in its manifest, on the primary and on replicas (M2 to M6). */
 #include "mirror/look.h"
 
+#include "base/clock.h"
 #include "base/text.h"
 #include "mirror/attributes.h"
 #include "mirror/backlog.h"
@@ -20,7 +21,6 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #define PORTION 50000000LL /* ns for which a full scan runs before it lets other work proceed */
@@ -380,7 +380,6 @@ static bool compare_name(struct look *l, int fd, const char *dir, const char *na
 static bool compare(struct look *l, int fd, const char *dir, const char *name, struct row *old)
 {
         char database[ITEM_NAME];
-        struct timespec now;
         struct stat st;
         struct item is;
         int64_t ctime;
@@ -416,12 +415,11 @@ static bool compare(struct look *l, int fd, const char *dir, const char *name, s
                         return false;
                 }
         }
-        clock_gettime(CLOCK_MONOTONIC, &now);
         /* Skip a busy file during its rest period (busy.h), but only if it has the same inode. Another file
          * that was moved here must be read, because its content may exist nowhere else (M6). */
         bool runs = old && old->is.kind == ITEM_LEFT && old->is.size == ITEM_LEFT_FILE;
         if (old && (old->is.kind == ITEM_FILE || runs) && old->inode == st.st_ino &&
-            busy_rests(l->busy, dir, name, item_time(&now))) {
+            busy_rests(l->busy, dir, name, clock_now_ns(CLOCK_MONOTONIC))) {
                 if (runs)
                         look_report_skipped(l, dir, name, FOREIGN_RUN);
                 else if (snapshot_has_changed(l, fd, dir, name, has_changed(old, &st)))
@@ -621,14 +619,6 @@ void look_at_marked(struct look *l, struct marks *marks)
         marks_clear(marks);
 }
 
-static int64_t clock_now(void)
-{
-        struct timespec t;
-
-        clock_gettime(CLOCK_MONOTONIC, &t);
-        return item_time(&t);
-}
-
 bool look_whole(struct look *l, bool (*between)(void *user), void *user)
 {
         struct marks left = {0};
@@ -648,7 +638,7 @@ bool look_whole(struct look *l, bool (*between)(void *user), void *user)
                 manifest_fill(l->manifest, true);
         marks_add(&left, "");
         while (left.count > 0 && whole) {
-                int64_t until = clock_now() + PORTION;
+                int64_t until = clock_now_ns(CLOCK_MONOTONIC) + PORTION;
                 manifest_begin(l->manifest);
                 do {
                         char *dir = pop(&left);
@@ -656,7 +646,7 @@ bool look_whole(struct look *l, bool (*between)(void *user), void *user)
                         if (!look_is_skipped(l, dir))
                                 visit(l, dir, true, &left);
                         free(dir);
-                } while (left.count > 0 && clock_now() < until);
+                } while (left.count > 0 && clock_now_ns(CLOCK_MONOTONIC) < until);
                 mark_remaining_names(l);
                 whole = manifest_commit(l->manifest) == 0 && !is_stopped(l) && !left.whole &&
                         (!between || between(user));

@@ -1,6 +1,7 @@
 /* Implements waiting, stopping and status updates for both roles of haven-mirror. */
 #include "mirror/mirror.h"
 
+#include "base/clock.h"
 #include "base/text.h"
 #include "mirror/content.h"
 
@@ -10,17 +11,13 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <time.h>
 #include <unistd.h>
 
 #define GATHERS 20000 /* maximum microseconds to wait for a burst of file events to end */
 
 int64_t mirror_now_ms(void)
 {
-        struct timespec t;
-
-        clock_gettime(CLOCK_BOOTTIME, &t);
-        return t.tv_sec * 1000LL + t.tv_nsec / 1000000;
+        return clock_now_ms(CLOCK_BOOTTIME);
 }
 
 void mirror_stop(struct mirror *m)

@@ -2,6 +2,7 @@
  * directory. */
 #include "mirror/receive.h"
 
+#include "base/clock.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "mirror/apart.h"
@@ -52,14 +53,6 @@ static struct {
         struct keeper keeper[RECEIVE_TREES];
         volatile sig_atomic_t ends;
 } self;
-
-static int64_t now_ms(void)
-{
-        struct timespec t;
-
-        clock_gettime(CLOCK_BOOTTIME, &t);
-        return t.tv_sec * 1000LL + t.tv_nsec / 1000000;
-}
 
 /* Works like sd_notify(3), but avoids loading libsystemd into every haven-mirror process. */
 static void tell_systemd(const char *text)
@@ -131,7 +124,7 @@ static void start(struct keeper *k)
 {
         int ends[2];
 
-        k->start_at = now_ms() + AGAIN;
+        k->start_at = clock_now_ms(CLOCK_BOOTTIME) + AGAIN;
         if (socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, ends) == -1)
                 return;
         k->pid = fork();
@@ -217,7 +210,7 @@ static void serve(const sigset_t *waiting)
         while (!self.ends) {
                 for (size_t i = 0; i < self.file.count; i++) {
                         struct keeper *k = &self.keeper[i];
-                        if (k->socket == -1 && now_ms() >= k->start_at)
+                        if (k->socket == -1 && clock_now_ms(CLOCK_BOOTTIME) >= k->start_at)
                                 start(k);
                         p[i] = (struct pollfd){.fd = k->socket, .events = POLLIN};
                 }

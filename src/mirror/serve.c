@@ -1,6 +1,7 @@
 /* Serves the replicas' connections on the primary, and tracks how far each replica has caught up. */
 #include "mirror/serve.h"
 
+#include "base/clock.h"
 #include "base/text.h"
 #include "mirror/attributes.h"
 #include "mirror/exclude.h"
@@ -58,14 +59,6 @@ struct serve {
         _Atomic uint64_t rate;
         struct snapshots *snapshots;
 };
-
-static int64_t now_ms(void)
-{
-        struct timespec t;
-
-        clock_gettime(CLOCK_BOOTTIME, &t);
-        return t.tv_sec * 1000LL + t.tv_nsec / 1000000;
-}
 
 struct serve *serve_new(const struct serve_setup *setup)
 {
@@ -152,7 +145,7 @@ void serve_news(struct serve *s, uint64_t version, uint64_t sight)
 {
         pthread_mutex_lock(&s->lock);
         const struct moment *last = &s->moment[(s->moments + MOMENTS - 1) % MOMENTS];
-        int64_t now = now_ms();
+        int64_t now = clock_now_ms(CLOCK_BOOTTIME);
         if (s->version > last->version && now - last->at_ms >= MOMENT)
                 s->moment[s->moments++ % MOMENTS] = (struct moment){
                         .version = s->version, .at_ms = now, .level_ms = published_until(s, now)};
@@ -301,14 +294,14 @@ static struct serve_settled settled(const struct serve *s, uint64_t version, uin
 
 struct serve_settled serve_settle(struct serve *s, uint64_t version, uint64_t sight, int ms)
 {
-        int64_t until = now_ms() + ms;
+        int64_t until = clock_now_ms(CLOCK_BOOTTIME) + ms;
 
         pthread_mutex_lock(&s->lock);
         s->settles = true;
         pthread_cond_broadcast(&s->news);
         struct serve_settled is = settled(s, version, sight);
-        while (!(is.connected && is.heir) && now_ms() < until) {
-                wait_ms(s, until - now_ms() + 1);
+        while (!(is.connected && is.heir) && clock_now_ms(CLOCK_BOOTTIME) < until) {
+                wait_ms(s, until - clock_now_ms(CLOCK_BOOTTIME) + 1);
                 is = settled(s, version, sight);
         }
         pthread_mutex_unlock(&s->lock);
@@ -468,13 +461,13 @@ static void note(struct connection *c, const struct say_ask *a)
         struct serve_best *best = &c->serve->best;
 
         if (a->after != r->tried)
-                r->active_ms = now_ms();
+                r->active_ms = clock_now_ms(CLOCK_BOOTTIME);
         r->tried = a->after;
         r->reach = a->reach;
         r->sight = c->sight; /* A new request shows that the replica has processed the last reply. */
         r->informed = c->informed;
         r->unfinished = a->unfinished;
-        r->heard_ms = now_ms();
+        r->heard_ms = clock_now_ms(CLOCK_BOOTTIME);
         for (int i = 0; i < MOMENTS; i++) {
                 const struct moment *then = &c->serve->moment[i];
                 if (then->version && then->version <= a->reach && then->level_ms > r->level_ms)
@@ -534,7 +527,7 @@ static bool say_row(void *user, const char *dir, const struct row *r)
         sent.is = prepare_item(c, &r->is, &copy);
         say_entry(c->wire, dir, &sent, renames_has_replaced(c->manifest, r));
         item_done(&copy);
-        c->receiver->active_ms = now_ms();
+        c->receiver->active_ms = clock_now_ms(CLOCK_BOOTTIME);
         send_along(c, dir, r);
         return true;
 }
@@ -576,7 +569,7 @@ static int answer(struct connection *c, const struct say_ask *a)
         /* Read `sight` before the manifest. The value is still true then, because content that goes out of
          * sight in between belongs to a later version. */
         told.sight = c->sight = s->sight;
-        int64_t now = now_ms(), age = now - published_until(s, now);
+        int64_t now = clock_now_ms(CLOCK_BOOTTIME), age = now - published_until(s, now);
         told.unpublished_ms = age < UINT32_MAX ? (uint32_t)age : UINT32_MAX;
         text_copy(told.why, sizeof(told.why), age >= WORTH_A_REASON ? s->unpublished : "");
         c->informed = s->settles;

@@ -2,6 +2,7 @@
  * writer (M23). */
 #include "mirror/snapshot.h"
 
+#include "base/clock.h"
 #include "base/text.h"
 #include "mirror/content.h"
 #include "mirror/copy.h"
@@ -14,7 +15,6 @@
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/statvfs.h>
-#include <time.h>
 #include <unistd.h>
 
 #define BLOCK  65536
@@ -147,10 +147,7 @@ static int try_file(struct attempt *a, struct sqlitedb *ret_state)
  * trace (M4). */
 static bool is_too_fresh(const struct stat *st)
 {
-        struct timespec now;
-
-        clock_gettime(CLOCK_REALTIME_COARSE, &now);
-        int64_t age = item_time(&now) - item_time(&st->st_ctim);
+        int64_t age = clock_now_ns(CLOCK_REALTIME_COARSE) - item_time(&st->st_ctim);
         return age < content_rest() && age > -content_rest();
 }
 

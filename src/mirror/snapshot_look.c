@@ -2,6 +2,7 @@
  * M24). */
 #include "mirror/snapshot_look.h"
 
+#include "base/clock.h"
 #include "base/text.h"
 #include "mirror/backlog.h"
 #include "mirror/exclude.h"
@@ -11,7 +12,6 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #define QUIET_MS   10000 /* time without a change after which a file is sent directly again */
@@ -29,14 +29,6 @@ struct reading {
         struct item *item;
         int64_t *ctime;
 };
-
-static int64_t now_ns(clockid_t clock)
-{
-        struct timespec t;
-
-        clock_gettime(clock, &t);
-        return item_time(&t);
-}
 
 static struct snapshot_source source_of(const struct sqlitedb *state)
 {
@@ -59,7 +51,7 @@ static int64_t unchanged_ms(const struct sqlitedb *state)
 {
         struct snapshot_source s = source_of(state);
 
-        return (now_ns(CLOCK_REALTIME) - (s.ctime > s.log_ctime ? s.ctime : s.log_ctime)) / 1000000;
+        return (clock_now_ns(CLOCK_REALTIME) - (s.ctime > s.log_ctime ? s.ctime : s.log_ctime)) / 1000000;
 }
 
 /* Gets the state of any file, including the log if the file is a database. The state holds no open
@@ -155,7 +147,7 @@ static bool take_snapshot(struct reading *r)
                                    .is_sqlite = r->is_sqlite,
                                    .stop = l->stop};
         struct snapshot_file *f = add_entry(r);
-        int64_t began = now_ns(CLOCK_MONOTONIC);
+        int64_t began = clock_now_ns(CLOCK_MONOTONIC);
         struct sqlitedb state;
 
         if (!f) {
@@ -164,7 +156,7 @@ static bool take_snapshot(struct reading *r)
         }
         struct snapshot *s = snapshots_take_spare(f);
         f->error = r->error = copy_and_hash(l, &job, &s, &state);
-        int64_t now = now_ns(CLOCK_MONOTONIC);
+        int64_t now = clock_now_ns(CLOCK_MONOTONIC);
         busy_took(l->busy, t->dir, t->name, now, (now - began) / 2);
         if (r->error == -EAGAIN) {
                 f->spare = s;
@@ -182,7 +174,7 @@ static enum content_read give_up(struct reading *r)
         struct look *l = r->look;
         const struct snapshot_target *t = r->target;
         struct snapshot_file *f = add_entry(r);
-        int64_t now = now_ns(CLOCK_MONOTONIC);
+        int64_t now = clock_now_ns(CLOCK_MONOTONIC);
 
         if (f)
                 snapshots_set(l->snapshots, f, NULL);
@@ -273,8 +265,8 @@ static enum content_read read_file(struct reading *r)
                 note_direct(r, change == CHANGE_REPLACED);
                 return result;
         }
-        if (!torn &&
-            (result != CONTENT_LATER || !busy_rests(r->look->busy, t->dir, t->name, now_ns(CLOCK_MONOTONIC))))
+        if (!torn && (result != CONTENT_LATER ||
+                      !busy_rests(r->look->busy, t->dir, t->name, clock_now_ns(CLOCK_MONOTONIC))))
                 return result;
         return !r->error && take_snapshot(r) ? CONTENT_READ : give_up(r);
 }
@@ -284,7 +276,7 @@ static enum content_read read_database(struct reading *r, const struct snapshot_
         const struct snapshot_target *t = r->target;
         const struct sqlitedb *db = &r->state;
         struct busy *busy = r->look->busy;
-        int64_t now = now_ns(CLOCK_MONOTONIC);
+        int64_t now = clock_now_ns(CLOCK_MONOTONIC);
 
         if (db->kind == SQLITEDB_NO_LOG && !db->committing) {
                 if (!sqlitedb_is_truncated(t->fd) || !content_is_written(t->fd))
@@ -386,7 +378,7 @@ enum content_read snapshot_read(struct look *l, const struct snapshot_target *t,
         if (!l->snapshots || !item_path(t->dir, t->name, r.path))
                 return content_in_place(l, t->fd, t->dir, t->name, t->seen, -1, ret_item, ret_ctime);
         const struct snapshot_file *f = snapshots_find(l->snapshots, r.path);
-        if (f && f->stuck && busy_rests(l->busy, t->dir, t->name, now_ns(CLOCK_MONOTONIC)))
+        if (f && f->stuck && busy_rests(l->busy, t->dir, t->name, clock_now_ns(CLOCK_MONOTONIC)))
                 return CONTENT_LATER;
         if (tree_stat(l->tree, t->fd, "", &st) == -1)
                 return CONTENT_ERROR;

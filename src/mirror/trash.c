@@ -2,6 +2,7 @@
  * (M30). */
 #include "mirror/trash.h"
 
+#include "base/clock.h"
 #include "base/text.h"
 #include "mirror/copy.h"
 #include "mirror/kept_owners.h"
@@ -16,7 +17,6 @@
 #include <sys/ioctl.h>
 #include <sys/statvfs.h>
 #include <sys/xattr.h>
-#include <time.h>
 #include <unistd.h>
 
 #define NS             1000000000LL
@@ -51,14 +51,6 @@ struct origin {
         const struct tree *tree;
         struct owners *owners;
 };
-
-static int64_t wall_ns(void)
-{
-        struct timespec now;
-
-        clock_gettime(CLOCK_REALTIME, &now);
-        return item_time(&now);
-}
 
 static void charge(struct trash *t, const char *id, const struct stat *st)
 {
@@ -188,9 +180,11 @@ static bool add_cost(void *user, const struct trash_entry *e)
 static void recount_when_due(struct trash *t)
 {
         pthread_mutex_lock(&t->lock);
-        int dir = t->dir != -1 && wall_ns() >= t->recount_ns ? fcntl(t->dir, F_DUPFD_CLOEXEC, 0) : -1;
+        int dir = t->dir != -1 && clock_now_ns(CLOCK_REALTIME) >= t->recount_ns
+                          ? fcntl(t->dir, F_DUPFD_CLOEXEC, 0)
+                          : -1;
         if (dir != -1) {
-                t->recount_ns = wall_ns() + RECOUNT_NS;
+                t->recount_ns = clock_now_ns(CLOCK_REALTIME) + RECOUNT_NS;
                 trash_usage_clear(&t->added);
         }
         pthread_mutex_unlock(&t->lock);
@@ -215,7 +209,7 @@ static void *maintain(void *user)
 
         for (;; usleep(CHECK_EVERY_US)) {
                 recount_when_due(t);
-                while (remove_one(t, wall_ns() - t->keep_ns, t->limit, 0))
+                while (remove_one(t, clock_now_ns(CLOCK_REALTIME) - t->keep_ns, t->limit, 0))
                         ;
         }
         return NULL;
@@ -288,8 +282,8 @@ static void describe(struct trash *t, const struct origin *o, int fd, const char
                      const char *attribute)
 {
         char record[64];
-        size_t n =
-                text_format(record, sizeof(record), "%lld %lld", (long long)wall_ns(), (long long)is->mtime);
+        size_t n = text_format(record, sizeof(record), "%lld %lld", (long long)clock_now_ns(CLOCK_REALTIME),
+                               (long long)is->mtime);
         struct stat before, after;
 
         if (fstat(fd, &before) == -1)
@@ -352,7 +346,7 @@ static int open_generation(struct trash *t, const struct origin *o, int digit, c
                            char id[static ITEM_PATH])
 {
         char generation[TRASH_GENERATION];
-        int64_t now = wall_ns() / NS;
+        int64_t now = clock_now_ns(CLOCK_REALTIME) / NS;
 
         trash_name_generation(now, digit, generation);
         text_format(id, ITEM_PATH, "%s%s%s", generation, dir[0] ? "/" : "", dir);

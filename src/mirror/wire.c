@@ -1,6 +1,7 @@
 /* Implements the handshake, framing, compression, encryption and rate limit of mirror connections. */
 #include "mirror/wire.h"
 
+#include "base/clock.h"
 #include "mirror/gcm.h"
 
 #include <arpa/inet.h>
@@ -13,7 +14,6 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/time.h>
-#include <time.h>
 #include <unistd.h>
 #include <zstd.h>
 
@@ -332,26 +332,18 @@ void wire_pace(struct wire *w, const _Atomic uint64_t *rate)
         w->rate = rate;
 }
 
-static int64_t now_us(void)
-{
-        struct timespec t;
-
-        clock_gettime(CLOCK_MONOTONIC, &t);
-        return t.tv_sec * 1000000LL + t.tv_nsec / 1000;
-}
-
 /* Waits until the rate limit allows `n` more bytes, or until the connection ends. */
 static void await_turn(struct wire *w, size_t n)
 {
         uint64_t rate = w->rate ? *w->rate : 0;
         struct pollfd end = {.fd = w->fd};
-        int64_t now = now_us();
+        int64_t now = clock_now_us(CLOCK_MONOTONIC);
 
         if (rate == 0)
                 return;
         if (w->free_at < now - UNUSED)
                 w->free_at = now - UNUSED;
-        for (; w->free_at > now && poll(&end, 1, (int)((w->free_at - now + 999) / 1000)) == 0; now = now_us())
+        for (; w->free_at > now && poll(&end, 1, (int)((w->free_at - now + 999) / 1000)) == 0; now = clock_now_us(CLOCK_MONOTONIC))
                 ;
         w->free_at += (int64_t)(1000000ULL * n / rate);
 }
@@ -366,7 +358,7 @@ static void measure_speed(struct wire *w, size_t n)
         w->sample_bytes += n;
         if (w->sample_bytes < SAMPLE)
                 return;
-        int64_t now = now_us();
+        int64_t now = clock_now_us(CLOCK_MONOTONIC);
         w->fast = now - w->sample_began < SAMPLE_FAST;
         w->sample_began = now;
         w->sample_bytes = 0;

@@ -1,9 +1,10 @@
 /* Checks by their creation times whether all published files below a directory are new. */
 #include "mirror/young.h"
 
+#include "base/clock.h"
+
 #include <fcntl.h>
 #include <sys/stat.h>
-#include <time.h>
 #include <unistd.h>
 
 #define SECOND 1000000000LL
@@ -44,9 +45,7 @@ static bool count(struct look *l, const char *dir, int64_t since, size_t *files)
 
 bool young_is(struct look *l, const char *dir)
 {
-        struct timespec now;
         size_t files = 0;
 
-        clock_gettime(CLOCK_REALTIME, &now);
-        return count(l, dir, item_time(&now) - l->young, &files) && files > 0;
+        return count(l, dir, clock_now_ns(CLOCK_REALTIME) - l->young, &files) && files > 0;
 }

@@ -4,6 +4,7 @@
  * A client knows the server by the virtual IP that it has mounted. The records do not say which one that is,
  * so each client is notified from every virtual IP of its address family, as soon as this node has that
  * address. */
+#include "base/clock.h"
 #include "base/ip.h"
 #include "base/text.h"
 #include "nfs/nfs.h"
@@ -13,7 +14,6 @@
 #include <poll.h>
 #include <stdlib.h>
 #include <sys/random.h>
-#include <time.h>
 #include <unistd.h>
 
 #define TICK_MS  250
@@ -41,14 +41,6 @@ struct notifier {
         struct pollfd *socket; /* One per source, -1 until it is bound. The last entry is `cancel`. */
         struct notification *list;
 };
-
-static int64_t now_ms(void)
-{
-        struct timespec t;
-
-        clock_gettime(CLOCK_MONOTONIC, &t);
-        return (int64_t)t.tv_sec * 1000 + t.tv_nsec / 1000000;
-}
 
 static void *grow(void *array, size_t count, size_t size)
 {
@@ -218,9 +210,10 @@ static bool send_due(struct notifier *n, int64_t now, int retry_ms)
  * the server moves again. */
 static bool run_notifications(struct notifier *n, int grace_ms)
 {
-        int64_t start = now_ms();
+        int64_t start = clock_now_ms(CLOCK_MONOTONIC);
 
-        for (int64_t elapsed = 0; n->count > 0 && elapsed < GIVE_UP_MS; elapsed = now_ms() - start) {
+        for (int64_t elapsed = 0; n->count > 0 && elapsed < GIVE_UP_MS;
+             elapsed = clock_now_ms(CLOCK_MONOTONIC) - start) {
                 bind_sources(n);
                 bool waiting = send_due(n, elapsed, elapsed < grace_ms ? RETRY_MS : LATE_RETRY_MS);
                 if (!waiting && elapsed >= grace_ms)

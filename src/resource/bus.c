@@ -2,6 +2,7 @@
  * failures. */
 #include "resource/bus.h"
 
+#include "base/clock.h"
 #include "base/instant.h"
 #include "base/log.h"
 #include "base/text.h"
@@ -17,7 +18,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <time.h>
 #include <unistd.h>
 
 #define MANAGER         "org.freedesktop.systemd1"
@@ -154,7 +154,6 @@ static void arm(struct bus *b)
 {
         uint64_t until = UINT64_MAX;
         int events = b->lib.sd_bus_get_events(b->bus);
-        struct timespec now;
 
         loop_watch_set(b->watch, UV_READABLE | (events > 0 && (events & POLLOUT) ? UV_WRITABLE : 0));
         b->lib.sd_bus_get_timeout(b->bus, &until);
@@ -162,9 +161,8 @@ static void arm(struct bus *b)
                 loop_timer_clear(b->timer);
                 return;
         }
-        clock_gettime(CLOCK_MONOTONIC, &now); /* The clock of sd_bus_get_timeout(3). */
-        loop_timer_set(b->timer,
-                       span_us((int64_t)until - ((int64_t)now.tv_sec * 1000000 + now.tv_nsec / 1000)));
+        /* sd_bus_get_timeout(3) returns a time on CLOCK_MONOTONIC. */
+loop_timer_set(b->timer, span_us((int64_t)until - clock_now_us(CLOCK_MONOTONIC)));
 }
 
 static void process(struct bus *b)

@@ -5,3 +5,4 @@ test('dependencies', pytest, args: ['-q', '-p', 'no:cacheprovider', files('depen
 test('code-changes', pytest, args: ['-q', '-p', 'no:cacheprovider', files('code_changes_test.py')], timeout: 120)
 test('base-redact', executable('test-base-redact', 'redact_test.c', dependencies: [base, cmocka]))
 test('base-boot-id', executable('test-base-boot-id', 'boot_id_test.c', dependencies: [base, cmocka]))
+test('base-clock', executable('test-base-clock', 'clock_test.c', dependencies: [base, cmocka]))
