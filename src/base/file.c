@@ -2,6 +2,7 @@
 #include "base/file.h"
 
 #include "base/directory.h"
+#include "base/io.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -17,29 +18,14 @@
 ssize_t file_read(const char *path, void *buffer, size_t size)
 {
         int fd = open(path, O_RDONLY | O_CLOEXEC);
-        size_t n = 0;
-        ssize_t r;
-        uint8_t more;
+        uint8_t byte;
 
         if (fd == -1)
                 return -errno;
-        while (n < size && (r = read(fd, (uint8_t *)buffer + n, size - n)) > 0)
-                n += (size_t)r;
-        r = n < size ? r : read(fd, &more, 1);
-        ssize_t result = r == -1 ? -errno : r > 0 ? -EFBIG : (ssize_t)n;
+        ssize_t n = io_read_up_to(fd, buffer, size);
+        ssize_t excess = n == (ssize_t)size ? io_read_up_to(fd, &byte, 1) : 0;
         close(fd);
-        return result;
-}
-
-static int write_all(int fd, const void *bytes, size_t n)
-{
-        for (size_t done = 0; done < n;) {
-                ssize_t r = write(fd, (const uint8_t *)bytes + done, n - done);
-                if (r == -1)
-                        return -errno;
-                done += (size_t)r;
-        }
-        return 0;
+        return excess < 0 ? excess : excess > 0 ? -EFBIG : n;
 }
 
 static int write_synced(const char *path, const void *bytes, size_t n, mode_t mode)
@@ -48,7 +34,7 @@ static int write_synced(const char *path, const void *bytes, size_t n, mode_t mo
 
         if (fd == -1)
                 return -errno;
-        int error = write_all(fd, bytes, n);
+        int error = io_write_all(fd, bytes, n);
         if (!error && fsync(fd) == -1)
                 error = -errno;
         if (close(fd) == -1 && !error)
@@ -111,7 +97,7 @@ static int write_in_place(const char *spare, const void *bytes, size_t n, size_t
 
         if (fd < 0)
                 return fd;
-        int error = write_all(fd, bytes, n);
+        int error = io_write_all(fd, bytes, n);
         /* Truncation frees the reserved blocks beyond the new end, so reserve them again. */
         if (!error && fstat(fd, &st) == 0 && (size_t)st.st_size > n) {
                 error = ftruncate(fd, (off_t)n) == -1 ? -errno : 0;
@@ -158,7 +144,7 @@ int file_overwrite(const char *path, const void *bytes, size_t n)
                 return -errno;
         int error = fstat(fd, &st) == -1      ? -errno
                     : (size_t)st.st_size != n ? -EINVAL
-                                              : write_all(fd, bytes, n);
+                                              : io_write_all(fd, bytes, n);
         if (!error && fsync(fd) == -1)
                 error = -errno;
         if (close(fd) == -1 && !error)

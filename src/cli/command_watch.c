@@ -2,6 +2,7 @@
  * prints each change as a line, or each status as JSON. */
 #include "cli/connection.h"
 
+#include "base/io.h"
 #include "cli/lvs_text.h"
 
 #include "api/view_json.h"
@@ -68,15 +69,10 @@ static int wait_unless_ended(struct pollfd *fds, nfds_t n, int ms)
         return ready;
 }
 
-static void write_all(const char *text, size_t n)
+static void write_terminal(const char *text, size_t n)
 {
-        while (n > 0) {
-                ssize_t r = write(STDOUT_FILENO, text, n);
-                if (r == -1 && errno != EINTR)
-                        break; /* The terminal is gone, which poll() will report. */
-                text += r > 0 ? r : 0;
-                n -= r > 0 ? (size_t)r : 0;
-        }
+        /* After an error the terminal is gone, which poll() will report. */
+        (void)io_write_all(STDOUT_FILENO, text, n);
 }
 
 /* Redraws the screen by overwriting it, because clearing it first would flicker. Lines that do not fit are
@@ -116,7 +112,7 @@ static void draw(const struct watch *w, const char *note)
         }
         fputs("\033[J", out);
         fclose(out);
-        write_all(frame, frame_size);
+        write_terminal(frame, frame_size);
         free(frame);
         free(text);
 }
@@ -309,9 +305,9 @@ static enum cli_status watch_on_screen(struct watch *w)
                 raw.c_lflag &= ~(tcflag_t)(ICANON | ECHO);
                 tcsetattr(STDIN_FILENO, TCSANOW, &raw);
         }
-        write_all(SCREEN_ENTER, strlen(SCREEN_ENTER));
+        write_terminal(SCREEN_ENTER, strlen(SCREEN_ENTER));
         enum cli_status status = watch_loop(w);
-        write_all(SCREEN_LEAVE, strlen(SCREEN_LEAVE));
+        write_terminal(SCREEN_LEAVE, strlen(SCREEN_LEAVE));
         if (keys)
                 tcsetattr(STDIN_FILENO, TCSANOW, &before);
         return status;

@@ -2,6 +2,7 @@
 #include "config/source.h"
 
 #include "base/encoding.h"
+#include "base/io.h"
 #include "config/tree.h"
 
 #include <errno.h>
@@ -53,25 +54,7 @@ static void look_at_owner(const char *path, const struct stat *st, char why[stat
                         st->st_gid, path);
 }
 
-/* Reads until `size` bytes or the end of the file. Returns the number of bytes, or a negative errno. */
-static ssize_t read_all(int fd, char *text, size_t size)
-{
-        size_t n = 0;
-
-        while (n < size) {
-                ssize_t more = read(fd, text + n, size - n);
-                if (more == -1 && errno == EINTR)
-                        continue;
-                if (more == -1)
-                        return -errno;
-                if (more == 0)
-                        break;
-                n += (size_t)more;
-        }
-        return (ssize_t)n;
-}
-
-/* Returns true if the `n` bytes are text. `n` may be a negative errno from read_all(), which is then
+/* Returns true if the `n` bytes are text. `n` may be a negative errno from io_read_up_to(), which is then
  * described in `why`. */
 static bool is_text(const char *text, ssize_t n, char why[static SOURCE_WHY])
 {
@@ -105,7 +88,7 @@ static void normalize(char *text)
 char *source_take(int fd, char why[static SOURCE_WHY])
 {
         char *text = memory_new(FILE_SIZE_MAX + 2, 1);
-        ssize_t n = read_all(fd, text, FILE_SIZE_MAX + 1);
+        ssize_t n = io_read_up_to(fd, text, FILE_SIZE_MAX + 1);
 
         if (n > FILE_SIZE_MAX)
                 snprintf(why, SOURCE_WHY, "it is larger than %d MiB", FILE_SIZE_MAX >> 20);
@@ -129,7 +112,7 @@ char *source_read(const char *path, char why[static SOURCE_WHY])
         } else if (is_good(path, &st, why)) {
                 size_t size = (size_t)st.st_size;
                 text = memory_new(size + 2, 1);
-                ssize_t n = read_all(fd, text, size + 1);
+                ssize_t n = io_read_up_to(fd, text, size + 1);
                 bool whole = n < 0 || (size_t)n == size;
                 if (!whole)
                         snprintf(why, SOURCE_WHY, "it changed while it was being read; try again");

@@ -2,6 +2,7 @@
  * functions can block, so haven-core calls them in a worker thread during a reload. */
 #include "director/plan.h"
 
+#include "base/io.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "director/ldirectord/ldirectord.h"
@@ -46,19 +47,17 @@ static int open_regular(const char *path, struct stat *ret_stat, struct ldirecto
 static int read_bytes(int fd, size_t size, char **ret_bytes, size_t *ret_n)
 {
         char *bytes = malloc(size + 1);
-        size_t n = 0;
-        ssize_t r = bytes ? 0 : -1;
 
-        while (bytes && n < size && (r = read(fd, bytes + n, size - n)) > 0)
-                n += (size_t)r;
-        if (r == -1) {
-                int error = bytes ? -errno : -ENOMEM;
+        if (!bytes)
+                return -ENOMEM;
+        ssize_t n = io_read_up_to(fd, bytes, size);
+        if (n < 0) {
                 free(bytes);
-                return error;
+                return (int)n;
         }
         bytes[n] = '\0';
         *ret_bytes = bytes;
-        *ret_n = n;
+        *ret_n = (size_t)n;
         return 0;
 }
 

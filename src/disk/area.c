@@ -2,6 +2,8 @@
  * foreign data on it. */
 #include "disk/area.h"
 
+#include "base/io.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <linux/fs.h>
@@ -71,28 +73,12 @@ void area_close(struct area *a)
 
 int area_read(const struct area *a, uint64_t at, uint8_t *bytes, size_t n)
 {
-        for (size_t done = 0; done < n;) {
-                ssize_t got = pread(a->fd, bytes + done, n - done, (off_t)(at + done));
-                if (got == -1 && errno == EINTR)
-                        continue;
-                if (got <= 0)
-                        return got == 0 ? -ENODATA : -errno;
-                done += (size_t)got;
-        }
-        return 0;
+        return io_pread_all(a->fd, bytes, n, at);
 }
 
 int area_write(const struct area *a, uint64_t at, const uint8_t *bytes, size_t n)
 {
-        for (size_t done = 0; done < n;) {
-                ssize_t put = pwrite(a->fd, bytes + done, n - done, (off_t)(at + done));
-                if (put == -1 && errno == EINTR)
-                        continue;
-                if (put <= 0)
-                        return put == 0 ? -EIO : -errno;
-                done += (size_t)put;
-        }
-        return 0;
+        return io_pwrite_all(a->fd, bytes, n, at);
 }
 
 /* Reads a record or a message of variable length at offset `at`. Reads the first block, calls `length` on

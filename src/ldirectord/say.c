@@ -1,6 +1,7 @@
 /* The log of haven-ldirectord, which has the format and the messages of ldirectord's log. */
 #include "ldirectord/standin.h"
 
+#include "base/io.h"
 #include "base/log.h"
 #include "base/text.h"
 
@@ -62,11 +63,7 @@ void say_open(const struct standin *s)
 
 static void write_lines(int fd, const char *lines, size_t n)
 {
-        ssize_t r;
-
-        for (; n > 0 && (r = write(fd, lines, n)) > 0; lines += r)
-                n -= (size_t)r;
-        if (n > 0)
+        if (io_write_all(fd, lines, n) < 0)
                 log_warning("cannot write to log file %s: %m", log_to.path);
 }
 

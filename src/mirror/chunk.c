@@ -1,6 +1,7 @@
 /* Implements FastCDC chunking. The primary and the replica must find the same boundaries in the same data. */
 #include "mirror/chunk.h"
 
+#include "base/io.h"
 #include "mirror/holes.h"
 
 #include <stdlib.h>
@@ -55,19 +56,6 @@ static size_t cut(const uint64_t gear[static 256], const uint8_t *bytes, size_t 
         return most;
 }
 
-static bool fill_up(int fd, uint8_t *bytes, size_t n, uint64_t offset)
-{
-        while (n > 0) {
-                ssize_t r = pread(fd, bytes, n, (off_t)offset);
-                if (r <= 0)
-                        return false;
-                bytes += r;
-                offset += (uint64_t)r;
-                n -= (size_t)r;
-        }
-        return true;
-}
-
 static bool cut_all(struct cutter *k, int fd, uint64_t size, struct hash *hash, const atomic_bool *stop,
                     chunk_fn *on_chunk, void *user)
 {
@@ -80,7 +68,7 @@ static bool cut_all(struct cutter *k, int fd, uint64_t size, struct hash *hash, 
                         at = 0;
                         uint64_t left = size - offset - have;
                         size_t more = left < BUFFER - have ? (size_t)left : BUFFER - have;
-                        if (!fill_up(fd, k->bytes + have, more, offset + have))
+                        if (io_pread_all(fd, k->bytes + have, more, offset + have) < 0)
                                 return false;
                         have += more;
                 }

@@ -242,8 +242,6 @@ int copy_name_file(int fd, int at, const char *name);
 /* Sets the file's owner, extended attributes, mode and modification time. Returns 0 or a negative errno. */
 int copy_dress(int fd, const struct item *is);
 int copy_date(int fd, int64_t mtime);
-/* Writes all `n` bytes at `offset`. Returns 0 or a negative errno. */
-int copy_write(int fd, const void *bytes, size_t n, uint64_t offset);
 /* copy_write_out() starts writeback of the bytes from `*out` to `size` once there are COPY_PIECE of them, and
  * advances `*out`. This shortens the final sync of a large file. */
 #define COPY_PIECE (16 << 20)

@@ -2,6 +2,7 @@
  * that the primary sends. */
 #include "mirror/copy.h"
 
+#include "base/io.h"
 #include "base/text.h"
 #include "mirror/holes.h"
 
@@ -310,21 +311,6 @@ int copy_make(struct copy *c, const struct wanted *w, uint64_t number)
         return -EINVAL;
 }
 
-int copy_write(int fd, const void *bytes, size_t n, uint64_t offset)
-{
-        for (const uint8_t *at = bytes; n > 0;) {
-                ssize_t r = pwrite(fd, at, n, (off_t)offset);
-                if (r == -1 && errno == EINTR)
-                        continue;
-                if (r <= 0)
-                        return r == 0 ? -EIO : -errno;
-                at += r;
-                offset += (uint64_t)r;
-                n -= (size_t)r;
-        }
-        return 0;
-}
-
 const void *copy_came(const struct copy *c, const struct wanted *w)
 {
         const void *bytes = c->owner.along ? c->owner.along(c->owner.user, w) : NULL;
@@ -347,7 +333,7 @@ int copy_take(struct copy *c, const struct wanted *w, uint64_t number)
         int fd = copy_open_new(c, number);
         if (fd < 0)
                 return fd;
-        int error = copy_write(fd, bytes, w->is.size, 0);
+        int error = io_pwrite_all(fd, bytes, w->is.size, 0);
         if (!error)
                 error = copy_dress(fd, &w->is);
         close(fd);

@@ -6,6 +6,8 @@
  * cost as much as the file itself. */
 #include "mirror/copy.h"
 
+#include "base/io.h"
+
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
@@ -20,7 +22,7 @@ static int make(const struct copy *c, const struct small_file *f)
 
         if (fd == -1)
                 return -errno;
-        int error = copy_write(fd, f->bytes, f->is.size, 0);
+        int error = io_pwrite_all(fd, f->bytes, f->is.size, 0);
         if (!error)
                 (void)sync_file_range(fd, 0, 0, SYNC_FILE_RANGE_WRITE);
         if (!error)

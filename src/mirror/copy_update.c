@@ -5,6 +5,7 @@
  * disk before the data, and is removed after the data is on disk. */
 #include "mirror/copy_update.h"
 
+#include "base/io.h"
 #include "base/text.h"
 #include "mirror/content.h"
 #include "mirror/copy_move.h"
@@ -223,7 +224,9 @@ static int write_tail(const struct copy *c, const struct wanted *w, uint64_t num
                 end = at < end ? end : data_end(spool, at, size);
                 uint64_t left = end - at;
                 ssize_t n = pread(spool, buffer, left < sizeof(buffer) ? left : sizeof(buffer), (off_t)at);
-                error = n <= 0 ? -EIO : copy_stopped(c) ? -ECANCELED : copy_write(fd, buffer, (size_t)n, at);
+                error = n <= 0            ? -EIO
+                        : copy_stopped(c) ? -ECANCELED
+                                          : io_pwrite_all(fd, buffer, (size_t)n, at);
                 at += (uint64_t)n;
                 if (!error)
                         copy_write_out(fd, at, &out);

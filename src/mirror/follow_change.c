@@ -2,6 +2,7 @@
  * the new version's chunks, and the replica requests only the chunks that its older version lacks. */
 #include "mirror/follow.h"
 
+#include "base/io.h"
 #include "mirror/chunk.h"
 #include "mirror/holes.h"
 
@@ -198,7 +199,7 @@ static int take_block(struct cutting *k, struct hash *hash, const uint8_t *bytes
         if (!unchanged || fd == -1)
                 return 0;
         copy_stream(&k->f->copy, bytes, block->size, block->offset);
-        return block->zero ? 0 : copy_write(fd, bytes, block->size, block->offset);
+        return block->zero ? 0 : io_pwrite_all(fd, bytes, block->size, block->offset);
 }
 
 /* Compares the older file block by block, and copies the unchanged blocks in the same pass. Returns -ENOENT

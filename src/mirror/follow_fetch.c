@@ -1,6 +1,7 @@
 /* Sends a replica's requests for file contents, and receives the primary's replies. */
 #include "mirror/follow.h"
 
+#include "base/io.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -47,7 +48,7 @@ int follow_receive(struct follow *f, const struct wanted *w, int fd, int error)
                 if (r.failed || offset > w->is.size || n > w->is.size - offset)
                         return -ENOTCONN;
                 const uint8_t *bytes = get_bytes(&r, n);
-                error = error ? error : copy_write(fd, bytes, n, offset);
+                error = error ? error : io_pwrite_all(fd, bytes, n, offset);
                 if (error)
                         continue;
                 copy_stream(&f->copy, bytes, n, offset);

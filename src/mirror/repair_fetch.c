@@ -4,6 +4,7 @@
  * or is an empty keepalive. Zeros are not sent. */
 #include "mirror/repair.h"
 
+#include "base/io.h"
 #include "base/text.h"
 #include "mirror/holes.h"
 
@@ -144,7 +145,7 @@ static int write_row(struct checker *c, const json_t *row, int fd, uint64_t size
         if (sodium_base642bin(c->buffer, BLOCK, data, strlen(data), NULL, &n, NULL, BASE64) != 0 ||
             offset > size || n > size - offset)
                 return -EBADMSG;
-        return copy_write(fd, c->buffer, n, offset);
+        return io_pwrite_all(fd, c->buffer, n, offset);
 }
 
 /* Receives the content into `fd` and verifies it. Returns 0, -ESTALE if the node has not sent the right

@@ -2,6 +2,7 @@
  * directories at the same time. */
 #include "mirror/restore_entry.h"
 
+#include "base/io.h"
 #include "mirror/copy.h"
 #include "mirror/deleted.h"
 #include "mirror/lead_requests.h"
@@ -133,7 +134,7 @@ static int receive_content(struct wire *call, int fd, int error)
                 uint64_t offset = get_u64(&message);
                 size_t n = reader_left(&message);
 
-                error = error ? error : copy_write(fd, get_bytes(&message, n), n, offset);
+                error = error ? error : io_pwrite_all(fd, get_bytes(&message, n), n, offset);
                 tag = 0;
         }
         return tag != DELETED_DONE ? -ENOTCONN : error ? error : -(int)get_u32(&message);

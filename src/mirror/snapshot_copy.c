@@ -3,6 +3,7 @@
 #include "mirror/snapshot.h"
 
 #include "base/clock.h"
+#include "base/io.h"
 #include "base/text.h"
 #include "mirror/content.h"
 #include "mirror/copy.h"
@@ -91,7 +92,7 @@ static int update_blocks(struct attempt *a, uint64_t size, const struct stat *un
                         return n == 0 ? 0 : -errno;
                 }
                 if (pread(a->copy, own, (size_t)n, (off_t)at) != n || memcmp(live, own, (size_t)n) != 0) {
-                        int error = copy_write(a->copy, live, (size_t)n, at);
+                        int error = io_pwrite_all(a->copy, live, (size_t)n, at);
                         if (error)
                                 return error;
                         a->differed = true;

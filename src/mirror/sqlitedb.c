@@ -2,6 +2,7 @@
  * rollback journal (M24). */
 #include "mirror/sqlitedb.h"
 
+#include "base/io.h"
 #include "base/text.h"
 #include "mirror/content.h"
 #include "mirror/copy.h"
@@ -128,8 +129,8 @@ static int read_frames(const struct sqlitedb *db, uint8_t *frame, const struct c
                         break;
                 if (pages > 0)
                         *ret_last = (struct commit){.frames = i + 1, .pages = pages};
-                int error = up_to && page <= up_to->pages ? copy_write(copy, frame + FRAME_HEADER, size,
-                                                                       (uint64_t)(page - 1) * size)
+                int error = up_to && page <= up_to->pages ? io_pwrite_all(copy, frame + FRAME_HEADER, size,
+                                                                          (uint64_t)(page - 1) * size)
                                                           : 0;
                 if (error)
                         return error;
@@ -180,7 +181,7 @@ static int restore_page(const struct sqlitedb *db, uint8_t *record, uint64_t off
         if (page == 0 || sum != big_endian(record + 4 + size))
                 return 0;
         int error = page <= big_endian(db->header + 16)
-                            ? copy_write(copy, record + 4, size, (uint64_t)(page - 1) * size)
+                            ? io_pwrite_all(copy, record + 4, size, (uint64_t)(page - 1) * size)
                             : 0;
         return error ? error : 1;
 }

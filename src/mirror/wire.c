@@ -2,6 +2,7 @@
 #include "mirror/wire.h"
 
 #include "base/clock.h"
+#include "base/io.h"
 #include "mirror/gcm.h"
 
 #include <arpa/inet.h>
@@ -72,30 +73,16 @@ static int fail(struct wire *w, int error)
 
 static int send_all(int fd, const void *bytes, size_t n)
 {
-        for (size_t done = 0; done < n;) {
-                ssize_t r = send(fd, (const uint8_t *)bytes + done, n - done, MSG_NOSIGNAL);
-                if (r == -1 && errno == EINTR)
-                        continue;
-                if (r == 0)
-                        return -EIO;
-                if (r == -1)
-                        return errno == EAGAIN ? -ETIMEDOUT : -errno;
-                done += (size_t)r;
-        }
-        return 0;
+        int error = io_send_all(fd, bytes, n);
+
+        return error == -EAGAIN ? -ETIMEDOUT : error;
 }
 
 static int receive_all(int fd, void *bytes, size_t n)
 {
-        for (size_t done = 0; done < n;) {
-                ssize_t r = recv(fd, (uint8_t *)bytes + done, n - done, 0);
-                if (r == -1 && errno == EINTR)
-                        continue;
-                if (r <= 0)
-                        return r == 0 ? -ECONNRESET : errno == EAGAIN ? -ETIMEDOUT : -errno;
-                done += (size_t)r;
-        }
-        return 0;
+        int error = io_recv_all(fd, bytes, n);
+
+        return error == -EAGAIN ? -ETIMEDOUT : error;
 }
 
 /* --- Handshake --- */
@@ -343,7 +330,8 @@ static void await_turn(struct wire *w, size_t n)
                 return;
         if (w->free_at < now - UNUSED)
                 w->free_at = now - UNUSED;
-        for (; w->free_at > now && poll(&end, 1, (int)((w->free_at - now + 999) / 1000)) == 0; now = clock_now_us(CLOCK_MONOTONIC))
+        for (; w->free_at > now && poll(&end, 1, (int)((w->free_at - now + 999) / 1000)) == 0;
+             now = clock_now_us(CLOCK_MONOTONIC))
                 ;
         w->free_at += (int64_t)(1000000ULL * n / rate);
 }

@@ -9,6 +9,7 @@
 #include "data/mariadb/stream.h"
 
 #include "base/file.h"
+#include "base/io.h"
 #include "base/ip.h"
 #include "base/text.h"
 #include "data/error_text.h"
@@ -363,13 +364,8 @@ static void pump_in(struct stream *s, int to)
                 if (!stream_receive(s, bytes, &n, &last))
                         fail("the transfer of the data from the primary was interrupted after %llu MB: %s; havend's log on the primary might show why",
                              (unsigned long long)got / MEGA, strerror(errno));
-                for (size_t done = 0; done < n;) {
-                        ssize_t w = write(to, bytes + done, n - done);
-
-                        if (w == -1 && errno != EINTR)
-                                fail("cannot pass the received data to mbstream: %s", strerror(errno));
-                        done += w > 0 ? (size_t)w : 0;
-                }
+                if (io_write_all(to, bytes, n) < 0)
+                        fail("cannot pass the received data to mbstream: %s", strerror(errno));
                 got += n;
                 if (got / MEGA >= told + 10) {
                         told = got / MEGA;
@@ -412,14 +408,11 @@ static unsigned release_of_program(char *program, char release[static 32])
         /* Some releases print the version to stderr. */
         char *ask[] = {(char *)"/bin/sh", (char *)"-c", (char *)"exec \"$0\" --version 2>&1", program, NULL};
         char text[512];
-        size_t have = 0;
         pid_t pid;
         int from = run(ask, STDOUT_FILENO, &pid);
+        ssize_t n = io_read_up_to(from, text, sizeof(text) - 1);
 
-        for (ssize_t n;
-             have < sizeof(text) - 1 && (n = read(from, text + have, sizeof(text) - 1 - have)) > 0;)
-                have += (size_t)n;
-        text[have] = '\0';
+        text[n > 0 ? n : 0] = '\0';
         close(from);
         await(pid);
         return read_release(text, "MariaDB server ", release);

@@ -1,6 +1,8 @@
 /* The encrypted transport of haven-data-copy, based on libsodium's secretstream. */
 #include "data/mariadb/stream.h"
 
+#include "base/io.h"
+
 #include <errno.h>
 #include <string.h>
 #include <sys/socket.h>
@@ -10,38 +12,6 @@
 #define SEALED        (STREAM_PIECE + crypto_secretstream_xchacha20poly1305_ABYTES)
 #define SHUTTING_DOWN 1053 /* MariaDB's error "server shutdown in progress". */
 #define RANDOM        18
-
-static bool write_all(int fd, const uint8_t *bytes, size_t n)
-{
-        while (n > 0) {
-                ssize_t done = send(fd, bytes, n, MSG_NOSIGNAL);
-
-                if (done == -1 && errno == EINTR)
-                        continue;
-                if (done <= 0)
-                        return false;
-                bytes += done;
-                n -= (size_t)done;
-        }
-        return true;
-}
-
-static bool read_all(int fd, uint8_t *bytes, size_t n)
-{
-        while (n > 0) {
-                ssize_t done = recv(fd, bytes, n, 0);
-
-                if (done == -1 && errno == EINTR)
-                        continue;
-                if (done == 0)
-                        errno = ECONNRESET;
-                if (done <= 0)
-                        return false;
-                bytes += done;
-                n -= (size_t)done;
-        }
-        return true;
-}
 
 static void set_patience(int fd, int seconds)
 {
@@ -65,11 +35,11 @@ bool stream_send_begin(struct stream *s, int fd, const char *secret, const uint8
 
         s->fd = fd;
         set_patience(fd, STREAM_SILENCE_S);
-        if (!read_all(fd, hello, sizeof(hello)))
+        if (io_recv_all(fd, hello, sizeof(hello)) < 0)
                 return false;
         make_key(secret, hello, key);
         crypto_secretstream_xchacha20poly1305_init_push(&s->state, header, key);
-        return write_all(fd, header, sizeof(header)) && stream_send(s, first, STREAM_FIRST, false);
+        return io_send_all(fd, header, sizeof(header)) == 0 && stream_send(s, first, STREAM_FIRST, false);
 }
 
 void stream_make_hello(uint8_t hello[static STREAM_HELLO])
@@ -115,7 +85,7 @@ bool stream_send(struct stream *s, const void *bytes, size_t n, bool last)
                                                         : 0);
         for (unsigned i = 0; i < 4; i++)
                 message[i] = (uint8_t)(sealed >> 8 * i);
-        return write_all(s->fd, message, 4 + (size_t)sealed);
+        return io_send_all(s->fd, message, 4 + (size_t)sealed) == 0;
 }
 
 bool stream_receive(struct stream *s, uint8_t bytes[static STREAM_PIECE], size_t *ret_n, bool *ret_last)
@@ -123,14 +93,14 @@ bool stream_receive(struct stream *s, uint8_t bytes[static STREAM_PIECE], size_t
         uint8_t length[4], message[SEALED], tag = 0;
         unsigned long long n = 0;
 
-        if (!read_all(s->fd, length, sizeof(length)))
+        if (io_recv_all(s->fd, length, sizeof(length)) < 0)
                 return false;
         uint32_t sealed =
                 length[0] | (uint32_t)length[1] << 8 | (uint32_t)length[2] << 16 | (uint32_t)length[3] << 24;
         errno = EBADMSG;
         if (sealed < crypto_secretstream_xchacha20poly1305_ABYTES || sealed > SEALED)
                 return false;
-        if (!read_all(s->fd, message, sealed))
+        if (io_recv_all(s->fd, message, sealed) < 0)
                 return false;
         errno = EBADMSG;
         if (crypto_secretstream_xchacha20poly1305_pull(&s->state, bytes, &n, &tag, message, sealed, NULL,
