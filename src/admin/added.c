@@ -3,6 +3,8 @@
 /* Starts the groups that `haven apply` has added, and waits for the result. Runs in haven-admin. */
 #include "admin/added.h"
 
+#include "base/json.h"
+
 #include <unistd.h>
 
 #define SETTLE_TIME span_s(3) /* a group can be stopped or failed briefly between two attempts to start it */
@@ -27,7 +29,7 @@ void added_start(const struct session *s, const struct config *fresh, json_t *ad
 
 static bool has_state(const json_t *entry, const char *state)
 {
-        return strcmp(member_text(entry, "state"), state) == 0;
+        return strcmp(json_get_string(entry, "state"), state) == 0;
 }
 
 /* Copies the group's state from `status` to `entry`. `missing` is the reason to report if the status lacks
@@ -37,10 +39,11 @@ static void update(json_t *entry, const json_t *status, const char *missing)
         const json_t *groups = json_object_get(status, "groups"), *g = NULL;
 
         for (size_t i = 0; i < json_array_size(groups); i++)
-                if (strcmp(member_text(json_array_get(groups, i), "name"), member_text(entry, "group")) == 0)
+                if (strcmp(json_get_string(json_array_get(groups, i), "name"),
+                           json_get_string(entry, "group")) == 0)
                         g = json_array_get(groups, i);
-        const char *state = g ? member_text(g, "state") : "unknown", *node = member_text(g, "node"),
-                   *reason = g ? member_text(g, "text") : missing;
+        const char *state = g ? json_get_string(g, "state") : "unknown", *node = json_get_string(g, "node"),
+                   *reason = g ? json_get_string(g, "text") : missing;
         json_object_set_new(entry, "state", json_string(state));
         json_object_set_new(entry, "text",
                             json_sprintf("%s%s%s%s%s", state, node[0] ? " on " : "", node,
@@ -78,14 +81,14 @@ bool added_wait(const char *run_dir, json_t *added, span limit, char why[static 
                 wait_until_settled(run_dir, added, limit);
         for (size_t i = 0; i < json_array_size(added); i++) {
                 json_t *entry = json_array_get(added, i);
-                const char *name = member_text(entry, "group");
+                const char *name = json_get_string(entry, "group");
 
                 if (has_state(entry, "failed") || has_state(entry, "blocked") || has_state(entry, "unknown"))
                         admin_fail(why, "%sgroup %s has not started; see 'haven explain %s'\n", why, name,
                                    name);
-                else if (has_state(entry, "stopped") && member_text(entry, "error")[0])
+                else if (has_state(entry, "stopped") && json_get_string(entry, "error")[0])
                         admin_fail(why, "%scannot start group %s: %s; run 'haven start %s'\n", why, name,
-                                   member_text(entry, "error"), name);
+                                   json_get_string(entry, "error"), name);
                 json_object_del(entry, "error");
         }
         return why[0] == '\0';

@@ -1,7 +1,7 @@
-/* Helpers for all parts of haven-admin: JSON accessors, requests to the local havend, and running other
- * programs. */
+/* Helpers for all parts of haven-admin: requests to the local havend, and running other programs. */
 #include "admin/admin.h"
 
+#include "base/json.h"
 #include "base/text.h"
 #include "child/environment.h"
 #include "child/run.h"
@@ -31,25 +31,6 @@ bool admin_fail(char why[static WHY_SIZE], const char *format, ...)
         text_cut(text);
         text_copy(why, WHY_SIZE, text);
         return false;
-}
-
-const char *member_text(const json_t *object, const char *name)
-{
-        const char *text = json_string_value(json_object_get(object, name));
-
-        return text ? text : "";
-}
-
-json_int_t member_number(const json_t *object, const char *name)
-{
-        return json_integer_value(json_object_get(object, name));
-}
-
-bool member_flag(const json_t *object, const char *name)
-{
-        const json_t *value = json_object_get(object, name);
-
-        return json_is_true(value);
 }
 
 json_t *encoded_text(const char *text)
@@ -119,8 +100,8 @@ static bool is_unknown_command(const json_t *response)
 {
         static const char prefix[] = "unknown command ";
 
-        return strcmp(member_text(response, "code"), "unknown-command") == 0 ||
-               strncmp(member_text(response, "error"), prefix, strlen(prefix)) == 0;
+        return strcmp(json_get_string(response, "code"), "unknown-command") == 0 ||
+               strncmp(json_get_string(response, "error"), prefix, strlen(prefix)) == 0;
 }
 
 json_t *havend_ask(const char *run_dir, json_t *request, char why[static WHY_SIZE])
@@ -135,7 +116,7 @@ json_t *havend_ask(const char *run_dir, json_t *request, char why[static WHY_SIZ
         json_decref(request);
         if (error && fd != -1)
                 close(fd);
-        if (member_flag(response, "ok"))
+        if (json_get_bool(response, "ok"))
                 return response;
         if (error)
                 admin_fail(why, "cannot connect to havend in %s: %s", run_dir, strerror(error));
@@ -144,7 +125,7 @@ json_t *havend_ask(const char *run_dir, json_t *request, char why[static WHY_SIZ
         else if (is_unknown_command(response))
                 admin_fail(why, "the running havend is of an earlier release; run 'haven restart' first");
         else
-                admin_fail(why, "%s", member_text(response, "error"));
+                admin_fail(why, "%s", json_get_string(response, "error"));
         json_decref(response);
         return NULL;
 }

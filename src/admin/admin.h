@@ -23,11 +23,6 @@
 /* Formats the reason for a failure, and returns false. */
 bool admin_fail(char why[static WHY_SIZE], const char *format, ...) __attribute__((format(printf, 2, 3)));
 
-/* Return a member of a JSON object, or "", 0 or false if the member is missing or has another type. */
-const char *member_text(const json_t *object, const char *name);
-json_int_t member_number(const json_t *object, const char *name);
-bool member_flag(const json_t *object, const char *name);
-
 /* Convert text in any encoding to a base64 JSON string, and back. The caller frees the decoded text, which is
  * "" if `value` is invalid. */
 json_t *encoded_text(const char *text);

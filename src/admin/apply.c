@@ -7,6 +7,7 @@
 #include "admin/effects.h"
 #include "admin/snapshot.h"
 #include "admin/version.h"
+#include "base/json.h"
 #include "base/text.h"
 
 #include <sodium.h>
@@ -30,10 +31,10 @@ static bool begin(struct change *c, const char *run_dir, char why[static WHY_SIZ
 {
         struct session *s = c->s = session_new(run_dir, why);
 
-        c->quiet = member_flag(c->a, "json");
+        c->quiet = json_get_bool(c->a, "json");
         if (!s)
                 return false;
-        if (!member_text(s->status, "leader")[0])
+        if (!json_get_string(s->status, "leader")[0])
                 return admin_fail(why, "the cluster has no leader; see 'haven status'");
         if (!session_connect(s, true, why) || !session_lock(s, why))
                 return false;
@@ -75,22 +76,23 @@ static json_t *remove_node(const struct change *c, const char *node, char why[st
                         node);
         else if (!snapshot_matches(disk, c->s->config))
                 admin_fail(why, "%s has changes that are not in effect; apply or undo them first",
-                           member_text(own, "path"));
+                           json_get_string(own, "path"));
         else
-                return snapshot_without_node(disk, member_text(own, "path"), node, why);
+                return snapshot_without_node(disk, json_get_string(own, "path"), node, why);
         return NULL;
 }
 
 static json_t *read_input(struct change *c, char why[static WHY_SIZE])
 {
-        const char *file = member_text(c->a, "file");
+        const char *file = json_get_string(c->a, "file");
 
-        if (member_text(c->a, "remove_node")[0])
-                return remove_node(c, member_text(c->a, "remove_node"), why);
-        if (!member_number(c->a, "restore"))
-                return snapshot_of_input(file[0] ? file : member_text(c->state[c->s->self], "path"),
+        if (json_get_string(c->a, "remove_node")[0])
+                return remove_node(c, json_get_string(c->a, "remove_node"), why);
+        if (!json_get_integer(c->a, "restore"))
+                return snapshot_of_input(file[0] ? file : json_get_string(c->state[c->s->self], "path"),
                                          json_object_get(c->result, "notes"), why);
-        json_t *request = json_pack("{s:s, s:I}", "op", "snapshot", "number", member_number(c->a, "restore"));
+        json_t *request =
+                json_pack("{s:s, s:I}", "op", "snapshot", "number", json_get_integer(c->a, "restore"));
         json_t *snapshot = NULL;
         /* A node that was offline lacks the versions that were applied in the meantime. */
         for (int i = 0; i < c->s->count && !snapshot; i++)
@@ -129,7 +131,7 @@ static json_t *make_ancestors(const struct change *c)
 /* Builds the new version, whose content is the snapshot `next`. Consumes `next`. */
 static json_t *make_version(const struct change *c, json_t *next)
 {
-        json_int_t term = member_number(c->s->status, "term"), number = 0;
+        json_int_t term = json_get_integer(c->s->status, "term"), number = 0;
         json_t *previous = find_previous(c);
         bool found = previous != version_target(c->current);
         uint8_t random[8];
@@ -138,19 +140,20 @@ static json_t *make_version(const struct change *c, json_t *next)
         /* Never use a lower election term than the current version has, because versions are ordered by term
          * first. The cluster's term can be lower, because terms start over if all nodes lose their persistent
          * state. */
-        if (term < member_number(c->current, "term"))
-                term = member_number(c->current, "term");
+        if (term < json_get_integer(c->current, "term"))
+                term = json_get_integer(c->current, "term");
         for (int i = 0; i < c->s->count; i++)
-                if (number < member_number(json_object_get(c->state[i], "version"), "number"))
-                        number = member_number(json_object_get(c->state[i], "version"), "number");
+                if (number < json_get_integer(json_object_get(c->state[i], "version"), "number"))
+                        number = json_get_integer(json_object_get(c->state[i], "version"), "number");
         randombytes_buf(random, sizeof(random));
         json_t *version = json_pack("{s:i, s:I, s:I, s:s, s:I, s:s, s:s, s:o, s:o, s:b, s:o}", "format",
                                     VERSION_FORMAT, "term", term, "number", number + 1 + found, "id",
                                     sodium_bin2hex(id, sizeof(id), random, sizeof(random)), "time",
-                                    (json_int_t)time(NULL), "user", member_text(c->a, "user"), "node",
+                                    (json_int_t)time(NULL), "user", json_get_string(c->a, "user"), "node",
                                     c->s->node[c->s->self].name, "next", next, "previous", previous, "found",
                                     found, "ancestors", make_ancestors(c));
-        version_set_state(version, member_number(c->a, "confirm_ms") ? VERSION_UNCONFIRMED : VERSION_APPLIED);
+        version_set_state(version,
+                          json_get_integer(c->a, "confirm_ms") ? VERSION_UNCONFIRMED : VERSION_APPLIED);
         return version;
 }
 
@@ -199,7 +202,7 @@ static void show_notes(struct change *c)
 static void show_differences(struct change *c)
 {
         const char *own =
-                member_text(json_object_get(c->s->node[c->s->self].response, "check"), "difference");
+                json_get_string(json_object_get(c->s->node[c->s->self].response, "check"), "difference");
         json_t *differences = json_object();
 
         if (!c->quiet) {
@@ -208,7 +211,7 @@ static void show_differences(struct change *c)
         }
         for (int i = 0; i < c->s->count; i++) {
                 const char *text =
-                        member_text(json_object_get(c->s->node[i].response, "check"), "difference");
+                        json_get_string(json_object_get(c->s->node[i].response, "check"), "difference");
                 if (!c->state[i])
                         continue;
                 json_object_set_new(differences, c->s->node[i].name, json_string(text));
@@ -229,8 +232,8 @@ static void show_effects(struct change *c)
 
         for (size_t i = 0; i < json_array_size(effects) && !c->quiet; i++)
                 printf("%s  group %s %s\n", i ? "" : "Effects:\n",
-                       member_text(json_array_get(effects, i), "group"),
-                       member_text(json_array_get(effects, i), "text"));
+                       json_get_string(json_array_get(effects, i), "group"),
+                       json_get_string(json_array_get(effects, i), "text"));
         json_object_set_new(c->result, "effects", effects);
         if (fresh && config_may_split(fresh) && !config_may_split(c->s->config))
                 json_array_append_new(
@@ -272,9 +275,9 @@ static bool offer(struct change *c, json_t *version, enum version_state state, c
         for (int i = 0; i < c->s->count; i++) {
                 const struct session_node *n = &c->s->node[i];
                 recorded |= n->wire && n->response;
-                if (n->wire && member_text(n->response, "failure")[0])
+                if (n->wire && json_get_string(n->response, "failure")[0])
                         admin_fail(why, "%s%snode %s: %s", why, why[0] ? "\n" : "", n->name,
-                                   member_text(n->response, "failure"));
+                                   json_get_string(n->response, "failure"));
         }
         return recorded;
 }
@@ -286,7 +289,7 @@ static bool commit(struct change *c, char why[static WHY_SIZE])
 
         (void)session_ask_all(
                 c->s,
-                json_pack("{s:s, s:I}", "op", "commit", "remaining_ms", member_number(c->a, "confirm_ms")),
+                json_pack("{s:s, s:I}", "op", "commit", "remaining_ms", json_get_integer(c->a, "confirm_ms")),
                 why);
         for (int i = 0; i < c->s->count; i++) {
                 refused |= c->s->node[i].wire && !c->s->node[i].response;
@@ -316,18 +319,18 @@ static void start_added_groups(const struct change *c)
 
 static bool prepare(struct change *c, char why[static WHY_SIZE])
 {
-        const char *removed = member_text(c->a, "remove_node");
-        bool force = member_flag(c->a, "force");
+        const char *removed = json_get_string(c->a, "remove_node");
+        bool force = json_get_bool(c->a, "force");
 
         if (version_state(c->current) == VERSION_UNCONFIRMED)
                 return admin_fail(
                         why,
                         "version %lld is waiting for confirmation; run 'haven confirm', or wait until it is reverted",
-                        (long long)member_number(c->current, "number"));
+                        (long long)json_get_integer(c->current, "number"));
         if (!force && version_order(json_object_get(c->state[c->s->self], "version"), c->current) < 0)
                 return admin_fail(why,
                                   "this node has not received version %lld yet; try again in a few seconds",
-                                  (long long)member_number(c->current, "number"));
+                                  (long long)json_get_integer(c->current, "number"));
         if (removed[0] && config_find_node(c->s->config, removed) < 0)
                 return true;
         json_t *next = read_input(c, why);
@@ -340,13 +343,13 @@ static bool prepare(struct change *c, char why[static WHY_SIZE])
         c->version = make_version(c, next);
         return session_ask_all(c->s,
                                json_pack("{s:s, s:O, s:b, s:b}", "op", "prepare", "version", c->version,
-                                         "force", force, "dry_run", member_flag(c->a, "dry_run")),
+                                         "force", force, "dry_run", json_get_bool(c->a, "dry_run")),
                                why);
 }
 
 static bool carry_out(struct change *c, char why[static WHY_SIZE])
 {
-        bool dry_run = member_flag(c->a, "dry_run");
+        bool dry_run = json_get_bool(c->a, "dry_run");
         char text[SPAN_TEXT];
 
         show_differences(c);
@@ -366,10 +369,10 @@ static bool carry_out(struct change *c, char why[static WHY_SIZE])
         if (dry_run)
                 puts("all online nodes would accept the change; nothing was changed (--dry-run)");
         else
-                printf("applied version %lld\n", (long long)member_number(c->version, "number"));
-        if (!dry_run && member_number(c->a, "confirm_ms"))
+                printf("applied version %lld\n", (long long)json_get_integer(c->version, "number"));
+        if (!dry_run && json_get_integer(c->a, "confirm_ms"))
                 printf("run 'haven confirm' within %s, or the change is reverted\n",
-                       span_format(span_ms(member_number(c->a, "confirm_ms")), text));
+                       span_format(span_ms(json_get_integer(c->a, "confirm_ms")), text));
         return true;
 }
 
@@ -378,7 +381,7 @@ static bool carry_out(struct change *c, char why[static WHY_SIZE])
 static bool await_added_groups(struct change *c, const char *run_dir, char why[static WHY_SIZE])
 {
         json_t *added = json_object_get(c->result, "added");
-        json_int_t confirm_ms = member_number(c->a, "confirm_ms");
+        json_int_t confirm_ms = json_get_integer(c->a, "confirm_ms");
 
         session_free(c->s);
         c->s = NULL;
@@ -386,10 +389,10 @@ static bool await_added_groups(struct change *c, const char *run_dir, char why[s
         bool good = added_wait(run_dir, added,
                                confirm_ms ? span_min(START_WAIT, span_ms(confirm_ms / 4)) : START_WAIT, why);
         for (size_t i = 0; i < json_array_size(added) && !c->quiet; i++)
-                printf("group %s is %s\n", member_text(json_array_get(added, i), "group"),
-                       member_text(json_array_get(added, i), "text"));
+                printf("group %s is %s\n", json_get_string(json_array_get(added, i), "group"),
+                       json_get_string(json_array_get(added, i), "text"));
         return good || admin_fail(why, "%sthe new configuration is in effect as version %lld", why,
-                                  (long long)member_number(c->version, "number"));
+                                  (long long)json_get_integer(c->version, "number"));
 }
 
 bool apply_main(const char *run_dir, const json_t *a, char why[static WHY_SIZE])
@@ -397,7 +400,7 @@ bool apply_main(const char *run_dir, const json_t *a, char why[static WHY_SIZE])
         struct change c = {.a = a};
 
         c.result = json_pack("{s:b, s:b, s:n, s:{}, s:[], s:[], s:[], s:[]}", "changed", false, "dry_run",
-                             member_flag(a, "dry_run"), "version", "differences", "effects", "notes",
+                             json_get_bool(a, "dry_run"), "version", "differences", "effects", "notes",
                              "waiting", "added");
         bool good = (begin(&c, run_dir, why) && prepare(&c, why)) ||
                     admin_fail(why, "%s\nnothing was changed", why);
@@ -406,8 +409,8 @@ bool apply_main(const char *run_dir, const json_t *a, char why[static WHY_SIZE])
         bool started = good && await_added_groups(&c, run_dir, why);
         if (good && c.quiet)
                 print_json(c.result);
-        else if (good && !c.version && member_text(a, "remove_node")[0])
-                printf("no change: the cluster has no node %s\n", member_text(a, "remove_node"));
+        else if (good && !c.version && json_get_string(a, "remove_node")[0])
+                printf("no change: the cluster has no node %s\n", json_get_string(a, "remove_node"));
         else if (good && !c.version)
                 puts("no change: this configuration is already in effect");
         end(&c);
@@ -418,7 +421,7 @@ bool confirm_main(const char *run_dir, const json_t *a, char why[static WHY_SIZE
 {
         struct change c = {.a = a};
         bool good = begin(&c, run_dir, why);
-        long long number = member_number(c.current, "number");
+        long long number = json_get_integer(c.current, "number");
         bool changed = version_state(c.current) == VERSION_UNCONFIRMED;
 
         if (good && !changed && version_state(c.current) != VERSION_CONFIRMED)

@@ -2,6 +2,7 @@
  * configuration. */
 #include "admin/effects.h"
 
+#include "base/json.h"
 #include "base/text.h"
 #include "cli/prove.h"
 #include "config/settings.h"
@@ -36,8 +37,8 @@ static const char *owner_of(const json_t *status, const char *group)
         const json_t *groups = json_object_get(status, "groups");
 
         for (size_t i = 0; i < json_array_size(groups); i++)
-                if (strcmp(member_text(json_array_get(groups, i), "name"), group) == 0)
-                        return member_text(json_array_get(groups, i), "node");
+                if (strcmp(json_get_string(json_array_get(groups, i), "name"), group) == 0)
+                        return json_get_string(json_array_get(groups, i), "node");
         return "";
 }
 

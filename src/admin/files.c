@@ -4,6 +4,7 @@
 
 #include "base/directory.h"
 #include "base/file.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "config/source.h"
 
@@ -90,7 +91,7 @@ bool files_stage(const char *main, const json_t *snapshot, char why[static WHY_S
         for (size_t i = 0; i < json_array_size(files) && good; i++) {
                 const json_t *file = json_array_get(files, i);
                 locate(main, file, NEW, &p);
-                good = stage(&p, json_object_get(file, "text"), (mode_t)member_number(file, "mode"), why);
+                good = stage(&p, json_object_get(file, "text"), (mode_t)json_get_integer(file, "mode"), why);
         }
         if (good && may_include(snapshot)) {
                 locate(main, snapshot_file(snapshot, ""), FLAT, &p);
@@ -130,7 +131,7 @@ static void remove_old(const char *main, const json_t *snapshot, const json_t *o
 
         for (size_t i = 0; i < json_array_size(old); i++) {
                 const json_t *file = json_array_get(old, i);
-                if (!snapshot_file(snapshot, member_text(file, "name")) &&
+                if (!snapshot_file(snapshot, json_get_string(file, "name")) &&
                     !files_conflict(snapshot_path(main, file, path), file) && unlink(path) == 0)
                         (void)directory_sync_parent(path);
         }

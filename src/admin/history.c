@@ -2,6 +2,7 @@
  * haven-admin. */
 #include "admin/session.h"
 #include "admin/version.h"
+#include "base/json.h"
 
 #include <time.h>
 
@@ -14,7 +15,7 @@ static void merge(json_t *all, json_t *summary)
         for (size_t i = 0; i < json_array_size(all); i++) {
                 const json_t *other = json_array_get(all, i);
                 bool later = version_order(summary, other) > 0;
-                if (strcmp(member_text(summary, "id"), member_text(other, "id")) == 0) {
+                if (strcmp(json_get_string(summary, "id"), json_get_string(other, "id")) == 0) {
                         if (later)
                                 json_array_set(all, i, summary);
                         return;
@@ -35,14 +36,14 @@ static json_t *list_versions(const struct session *s)
         }
         for (size_t i = 0; i < json_array_size(all); i++) {
                 const json_t *v = json_array_get(all, i);
-                for (int back = member_flag(v, "found"); back >= 0; back--)
+                for (int back = json_get_bool(v, "found"); back >= 0; back--)
                         json_array_append_new(versions,
                                               json_pack("{s:I, s:I, s:s, s:s, s:s}", "version",
-                                                        member_number(v, "number") - back, "time",
-                                                        member_number(v, "time"), "state",
-                                                        back ? "found" : member_text(v, "state"), "user",
-                                                        back ? "" : member_text(v, "user"), "node",
-                                                        back ? "" : member_text(v, "node")));
+                                                        json_get_integer(v, "number") - back, "time",
+                                                        json_get_integer(v, "time"), "state",
+                                                        back ? "found" : json_get_string(v, "state"), "user",
+                                                        back ? "" : json_get_string(v, "user"), "node",
+                                                        back ? "" : json_get_string(v, "node")));
         }
         json_decref(all);
         return versions;
@@ -56,11 +57,12 @@ static json_t *list_nodes(const struct session *s)
                 const struct session_node *n = &s->node[i];
                 const json_t *version = json_object_get(n->response, "version");
                 json_array_append_new(
-                        nodes,
-                        json_pack("{s:s, s:O?, s:s, s:b, s:o}", "name", n->name, "version",
-                                  json_object_get(version, "number"), "state", member_text(version, "state"),
-                                  "installed", member_flag(n->response, "installed"), "error",
-                                  display_text(n->response ? member_text(n->response, "failure") : n->why)));
+                        nodes, json_pack("{s:s, s:O?, s:s, s:b, s:o}", "name", n->name, "version",
+                                         json_object_get(version, "number"), "state",
+                                         json_get_string(version, "state"), "installed",
+                                         json_get_bool(n->response, "installed"), "error",
+                                         display_text(n->response ? json_get_string(n->response, "failure")
+                                                                  : n->why)));
         }
         return nodes;
 }
@@ -71,16 +73,16 @@ static void print_versions(const json_t *versions)
                 puts("'haven apply' has not recorded any version");
         for (size_t i = 0; i < json_array_size(versions); i++) {
                 const json_t *v = json_array_get(versions, i);
-                time_t seconds = (time_t)member_number(v, "time");
+                time_t seconds = (time_t)json_get_integer(v, "time");
                 char when[32] = "";
                 struct tm tm;
 
                 if (localtime_r(&seconds, &tm))
                         strftime(when, sizeof(when), "%Y-%m-%d %H:%M:%S", &tm);
-                printf("%4lld  %s  %-11s  ", (long long)member_number(v, "version"), when,
-                       member_text(v, "state"));
-                if (member_text(v, "node")[0])
-                        printf("%s on %s\n", member_text(v, "user"), member_text(v, "node"));
+                printf("%4lld  %s  %-11s  ", (long long)json_get_integer(v, "version"), when,
+                       json_get_string(v, "state"));
+                if (json_get_string(v, "node")[0])
+                        printf("%s on %s\n", json_get_string(v, "user"), json_get_string(v, "node"));
                 else
                         puts("installed without 'haven apply'");
         }
@@ -90,14 +92,14 @@ static void print_nodes(const json_t *nodes)
 {
         for (size_t i = 0; i < json_array_size(nodes); i++) {
                 const json_t *n = json_array_get(nodes, i);
-                if (member_text(n, "error")[0])
-                        printf("node %s: %s\n", member_text(n, "name"), member_text(n, "error"));
-                else if (member_number(n, "version"))
-                        printf("node %s: version %lld, %s%s\n", member_text(n, "name"),
-                               (long long)member_number(n, "version"), member_text(n, "state"),
-                               member_flag(n, "installed") ? "" : ", not yet in effect");
+                if (json_get_string(n, "error")[0])
+                        printf("node %s: %s\n", json_get_string(n, "name"), json_get_string(n, "error"));
+                else if (json_get_integer(n, "version"))
+                        printf("node %s: version %lld, %s%s\n", json_get_string(n, "name"),
+                               (long long)json_get_integer(n, "version"), json_get_string(n, "state"),
+                               json_get_bool(n, "installed") ? "" : ", not yet in effect");
                 else
-                        printf("node %s: no version\n", member_text(n, "name"));
+                        printf("node %s: no version\n", json_get_string(n, "name"));
         }
 }
 
@@ -113,7 +115,7 @@ bool history_main(const char *run_dir, const json_t *a, char why[static WHY_SIZE
         json_t *result = json_pack("{s:o}", "versions", list_versions(s));
         (void)session_ask_all(s, json_pack("{s:s}", "op", "status"), why);
         json_object_set_new(result, "nodes", list_nodes(s));
-        if (member_flag(a, "json")) {
+        if (json_get_bool(a, "json")) {
                 print_json(result);
         } else {
                 print_versions(json_object_get(result, "versions"));

@@ -4,6 +4,7 @@
 
 #include "admin/files.h"
 #include "base/file.h"
+#include "base/json.h"
 #include "base/log.h"
 #include "base/text.h"
 
@@ -71,7 +72,7 @@ static enum origin origin_of(const json_t *disk, const json_t *installed, const 
 static bool is_foreign(const struct options *o, const struct present *p, const json_t *file,
                        char path[static PATH_MAX])
 {
-        return p->origin != ORIGIN_FLAT && !snapshot_file(p->disk, member_text(file, "name")) &&
+        return p->origin != ORIGIN_FLAT && !snapshot_file(p->disk, json_get_string(file, "name")) &&
                files_conflict(snapshot_path(o->config, file, path), file);
 }
 
@@ -188,7 +189,7 @@ static bool save(const char *path, const json_t *version, json_t *notes, char wh
                 return true;
         const char *name = strrchr(real, '/') + 1;
         text_format(copy, sizeof(copy), "%.*s.%s.before-%lld", (int)(name - real), real, name,
-                    (long long)member_number(version, "number"));
+                    (long long)json_get_integer(version, "number"));
         unlink(copy);
         if (link(real, copy) == -1)
                 return admin_fail(why, "cannot save %s as %s: %m", real, copy);
@@ -209,7 +210,7 @@ static bool save_all(const struct options *o, const json_t *version, const struc
                                    json_array_get(fresh, i)))
                         good = save(path, version, notes, why);
         for (size_t i = 0; i < json_array_size(old) && good; i++)
-                if (!snapshot_file(target, member_text(json_array_get(old, i), "name")))
+                if (!snapshot_file(target, json_get_string(json_array_get(old, i), "name")))
                         good = save(snapshot_path(o->config, json_array_get(old, i), path), version, notes,
                                     why);
         return good;
@@ -262,11 +263,11 @@ bool install_publish(const struct options *o, const json_t *version, json_t *not
                 return false;
         json_decref(response);
         log_info("configuration version %lld, which %s applied on %s, %s",
-                 (long long)member_number(version, "number"), member_text(version, "user"),
-                 member_text(version, "node"),
+                 (long long)json_get_integer(version, "number"), json_get_string(version, "user"),
+                 json_get_string(version, "node"),
                  version_state(version) == VERSION_REVERTED ? "was reverted" : "is in effect");
         json_t *marker =
-                json_pack("{s:s, s:b, s:O}", "id", member_text(version, "id"), "reverted",
+                json_pack("{s:s, s:b, s:O}", "id", json_get_string(version, "id"), "reverted",
                           version_state(version) == VERSION_REVERTED, "snapshot", version_target(version));
         /* A failure is harmless: without the marker, the installation is repeated and finds nothing to do. */
         (void)store_write(o, INSTALLED, marker, ignored);
@@ -277,8 +278,8 @@ bool install_publish(const struct options *o, const json_t *version, json_t *not
 bool install_is_done(const struct options *o, const json_t *version)
 {
         json_t *marker = store_read(o, INSTALLED);
-        bool done = strcmp(member_text(marker, "id"), member_text(version, "id")) == 0 &&
-                    member_flag(marker, "reverted") == (version_state(version) == VERSION_REVERTED);
+        bool done = strcmp(json_get_string(marker, "id"), json_get_string(version, "id")) == 0 &&
+                    json_get_bool(marker, "reverted") == (version_state(version) == VERSION_REVERTED);
 
         json_decref(marker);
         return done;
@@ -322,7 +323,7 @@ static void log_result(const struct options *o, const json_t *version, const jso
                 return;
         }
         text_format(text, sizeof(text), "cannot install configuration version %lld: %s",
-                    (long long)member_number(version, "number"), failure);
+                    (long long)json_get_integer(version, "number"), failure);
         text_clean(text);
         if (file_read(path, last, sizeof(last) - 1) > 0 && strcmp(last, text) == 0)
                 return;

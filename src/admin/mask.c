@@ -2,6 +2,7 @@
  * configuration than in the output of config_print_for_all(), which omits the secrets. */
 #include "admin/mask.h"
 
+#include "base/json.h"
 #include "config/secret.h"
 #include "config/tree.h"
 
@@ -31,7 +32,8 @@ static void count_words(json_t *counts, const char *text, int step)
                 if (n < WORD_MIN)
                         continue;
                 char *word = strndup(text, n);
-                json_object_set_new_nocheck(counts, word, json_integer(member_number(counts, word) + step));
+                json_object_set_new_nocheck(counts, word,
+                                            json_integer(json_get_integer(counts, word) + step));
                 free(word);
         }
 }

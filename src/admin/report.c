@@ -3,6 +3,7 @@
 
 #include "admin/mask.h"
 #include "admin/session.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "config/secret.h"
 
@@ -152,7 +153,7 @@ static void print_result(const struct session *s, const char *path, bool json)
 bool report_main(const char *run_dir, const json_t *a, char why[static WHY_SIZE])
 {
         static const char end[2 * BLOCK];
-        const char *path = member_text(a, "file");
+        const char *path = json_get_string(a, "file");
         struct session *s = session_new(run_dir, why);
 
         if (!s)
@@ -169,7 +170,7 @@ bool report_main(const char *run_dir, const json_t *a, char why[static WHY_SIZE]
                 good &= fclose(to) == 0;
         }
         if (good)
-                print_result(s, path, member_flag(a, "json"));
+                print_result(s, path, json_get_bool(a, "json"));
         else
                 admin_fail(why, "cannot write %s: %s", path, strerror(errno));
         if (!good && fd != -1)

@@ -7,6 +7,7 @@
 #include "admin/rotate.h"
 
 #include "admin/session.h"
+#include "base/json.h"
 #include "heartbeat/key.h"
 
 #include <sodium.h>
@@ -32,9 +33,9 @@ static bool decode(const json_t *array, struct keyring *ret_keys)
         if (ret_keys->count < 1 || ret_keys->count > KEYS_MAX)
                 return false;
         for (size_t i = 0; i < ret_keys->count; i++) {
-                const char *hex = member_text(json_array_get(array, i), "secret");
+                const char *hex = json_get_string(json_array_get(array, i), "secret");
                 size_t n = 0;
-                ret_keys->key[i].number = (uint32_t)member_number(json_array_get(array, i), "number");
+                ret_keys->key[i].number = (uint32_t)json_get_integer(json_array_get(array, i), "number");
                 if (sodium_hex2bin(ret_keys->key[i].secret, KEY_BYTES, hex, strlen(hex), NULL, &n, NULL) !=
                             0 ||
                     n != KEY_BYTES)
@@ -82,12 +83,12 @@ static bool all_are_ready(const struct session *s, char why[static WHY_SIZE])
                         return admin_fail(
                                 why, "node %s is offline and would be locked out; all nodes must be online",
                                 n->name);
-                if (strcmp(member_text(n->response, "running"),
-                           member_text(json_object_get(n->response, "disk"), "digest")) != 0)
+                if (strcmp(json_get_string(n->response, "running"),
+                           json_get_string(json_object_get(n->response, "disk"), "digest")) != 0)
                         return admin_fail(
                                 why,
                                 "node %s: %s has changes that are not in effect; apply or undo them first",
-                                n->name, member_text(n->response, "path"));
+                                n->name, json_get_string(n->response, "path"));
         }
         return true;
 }
@@ -141,9 +142,9 @@ bool rotate_main(const char *run_dir, const json_t *a, char why[static WHY_SIZE]
         struct keyring keys = {0};
         bool good = s && session_connect(s, true, why) && session_lock(s, why) && all_are_ready(s, why) &&
                     key_load(s->config->key_path, &keys, why) == 0 &&
-                    take_steps(s, &keys, member_flag(a, "json"), why);
+                    take_steps(s, &keys, json_get_bool(a, "json"), why);
 
-        if (good && member_flag(a, "json")) {
+        if (good && json_get_bool(a, "json")) {
                 json_t *result = json_pack("{s:b, s:b}", "changed", true, "complete", keys.count == 1);
                 print_json(result);
                 json_decref(result);

@@ -6,6 +6,7 @@
 #include "admin/report.h"
 #include "admin/rotate.h"
 #include "base/file.h"
+#include "base/json.h"
 #include "base/log.h"
 #include "base/text.h"
 
@@ -44,11 +45,11 @@ static json_t *op_history(struct server *s, const json_t *request, char why[stat
 
 static json_t *op_snapshot(struct server *s, const json_t *request, char why[static WHY_SIZE])
 {
-        json_t *snapshot = store_snapshot(s->o, member_number(request, "number"));
+        json_t *snapshot = store_snapshot(s->o, json_get_integer(request, "number"));
 
         if (!snapshot)
                 admin_fail(why, "there is no version %lld; see 'haven apply --list'",
-                           (long long)member_number(request, "number"));
+                           (long long)json_get_integer(request, "number"));
         return snapshot ? json_pack("{s:o}", "snapshot", snapshot) : NULL;
 }
 
@@ -95,13 +96,13 @@ static json_t *version_of(const json_t *request, char why[static WHY_SIZE])
 static json_t *op_prepare(struct server *s, const json_t *request, char why[static WHY_SIZE])
 {
         json_t *version = version_of(request, why), *notes = json_array(), *response = NULL;
-        json_t *check = version ? install_check(s->o, version, member_flag(request, "force"),
+        json_t *check = version ? install_check(s->o, version, json_get_bool(request, "force"),
                                                 version_state(version) == VERSION_UNCONFIRMED, notes, why)
                                 : NULL;
         bool good = check != NULL;
 
         discard(s);
-        if (good && !member_flag(request, "dry_run")) {
+        if (good && !json_get_bool(request, "dry_run")) {
                 s->prepared = json_incref(version);
                 good = store_stage(s->o, version, why) && install_stage(s->o, version, notes, why);
         }
@@ -119,7 +120,7 @@ static json_t *op_prepare(struct server *s, const json_t *request, char why[stat
 static bool record(struct server *s, const json_t *version, const json_t *request, char why[static WHY_SIZE])
 {
         return havend_admin(s->o->run_dir, "sync", why) &&
-               store_commit(s->o, version, span_ms(member_number(request, "remaining_ms")), why);
+               store_commit(s->o, version, span_ms(json_get_integer(request, "remaining_ms")), why);
 }
 
 static json_t *op_commit(struct server *s, const json_t *request, char why[static WHY_SIZE])
@@ -172,7 +173,7 @@ static json_t *respond(struct server *s, const json_t *request)
         json_t *response = NULL;
 
         for (const struct operation *op = operations; op < operations + COUNT(operations); op++) {
-                if (strcmp(op->name, member_text(request, "op")) != 0)
+                if (strcmp(op->name, json_get_string(request, "op")) != 0)
                         continue;
                 if (op->locks && s->lock == -1)
                         s->lock = store_lock(s->o, why);

@@ -2,6 +2,7 @@
  * serve.c answers. */
 #include "admin/session.h"
 
+#include "base/json.h"
 #include "base/text.h"
 #include "config/tree.h"
 
@@ -13,8 +14,8 @@ static bool is_online(const json_t *status, const char *name)
         const json_t *nodes = json_object_get(status, "nodes");
 
         for (size_t i = 0; i < json_array_size(nodes); i++)
-                if (strcmp(member_text(json_array_get(nodes, i), "name"), name) == 0)
-                        return strcmp(member_text(json_array_get(nodes, i), "state"), "offline") != 0;
+                if (strcmp(json_get_string(json_array_get(nodes, i), "name"), name) == 0)
+                        return strcmp(json_get_string(json_array_get(nodes, i), "state"), "offline") != 0;
         return false;
 }
 
@@ -27,7 +28,7 @@ struct session *session_new(const char *run_dir, char why[static WHY_SIZE])
         s->config = response ? havend_config(run_dir, why) : NULL;
         s->status = json_incref(json_object_get(response, "view"));
         json_decref(response);
-        s->self = s->config ? config_find_node(s->config, member_text(s->status, "self")) : -1;
+        s->self = s->config ? config_find_node(s->config, json_get_string(s->status, "self")) : -1;
         if (s->self < 0) {
                 if (s->config)
                         admin_fail(why, "this node is not in the configuration that is in effect");
@@ -108,7 +109,7 @@ static bool receive(struct session_node *n)
         if (n->response && !json_object_get(n->response, "error"))
                 return true;
         if (n->response) {
-                admin_fail(n->why, "%s", member_text(n->response, "error"));
+                admin_fail(n->why, "%s", json_get_string(n->response, "error"));
         } else if (n->wire) {
                 admin_fail(n->why, "the connection was lost");
                 wire_close(n->wire);

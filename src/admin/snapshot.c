@@ -2,6 +2,7 @@
 #include "admin/snapshot.h"
 
 #include "admin/remove_node.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "config/read.h"
 #include "config/source.h"
@@ -160,7 +161,7 @@ const json_t *snapshot_file(const json_t *snapshot, const char *name)
         const json_t *files = json_object_get(snapshot, "files");
 
         for (size_t i = 0; i < json_array_size(files); i++)
-                if (strcmp(member_text(json_array_get(files, i), "name"), name) == 0)
+                if (strcmp(json_get_string(json_array_get(files, i), "name"), name) == 0)
                         return json_array_get(files, i);
         return NULL;
 }
@@ -173,8 +174,8 @@ bool snapshot_same(const json_t *a, const json_t *b)
                 return false;
         for (size_t i = 0; i < json_array_size(files); i++) {
                 const json_t *file = json_array_get(files, i),
-                             *other = snapshot_file(b, member_text(file, "name"));
-                if (!other || strcmp(member_text(file, "text"), member_text(other, "text")) != 0)
+                             *other = snapshot_file(b, json_get_string(file, "name"));
+                if (!other || strcmp(json_get_string(file, "text"), json_get_string(other, "text")) != 0)
                         return false;
         }
         return true;
@@ -191,7 +192,7 @@ bool snapshot_matches(const json_t *snapshot, const struct config *c)
 
 const char *snapshot_path(const char *main, const json_t *file, char path[static PATH_MAX])
 {
-        const char *name = member_text(file, "name");
+        const char *name = json_get_string(file, "name");
 
         text_format(path, PATH_MAX, "%.*s%s", name[0] && name[0] != '/' ? directory_length(main) : 0, main,
                     name[0] ? name : main);

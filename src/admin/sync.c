@@ -5,6 +5,7 @@
 #include "admin/install.h"
 #include "admin/session.h"
 #include "admin/snapshot.h"
+#include "base/json.h"
 #include "base/log.h"
 
 #include <unistd.h>
@@ -18,7 +19,7 @@ static bool revert(const struct options *o, json_t *version, char why[static WHY
         }
         log_warning(
                 "configuration version %lld was not confirmed in time; reverting to the previous configuration",
-                (long long)member_number(version, "number"));
+                (long long)json_get_integer(version, "number"));
         return true;
 }
 

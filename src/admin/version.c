@@ -3,6 +3,7 @@
 
 #include "base/directory.h"
 #include "base/file.h"
+#include "base/json.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -22,7 +23,7 @@ static const char *const state_names[] = {"applied", "unconfirmed", "reverted", 
 enum version_state version_state(const json_t *version)
 {
         for (size_t i = 0; i < COUNT(state_names); i++)
-                if (strcmp(member_text(version, "state"), state_names[i]) == 0)
+                if (strcmp(json_get_string(version, "state"), state_names[i]) == 0)
                         return (enum version_state)i;
         return VERSION_APPLIED;
 }
@@ -39,9 +40,9 @@ int version_order(const json_t *a, const json_t *b)
         if (!a || !b)
                 return (a != NULL) - (b != NULL);
         for (size_t i = 0; i < COUNT(numbers); i++)
-                if (member_number(a, numbers[i]) != member_number(b, numbers[i]))
-                        return member_number(a, numbers[i]) < member_number(b, numbers[i]) ? -1 : 1;
-        int order = strcmp(member_text(a, "id"), member_text(b, "id"));
+                if (json_get_integer(a, numbers[i]) != json_get_integer(b, numbers[i]))
+                        return json_get_integer(a, numbers[i]) < json_get_integer(b, numbers[i]) ? -1 : 1;
+        int order = strcmp(json_get_string(a, "id"), json_get_string(b, "id"));
         return order ? order : (int)version_state(a) - (int)version_state(b);
 }
 
@@ -64,17 +65,18 @@ static bool has_files(const json_t *snapshot)
 {
         const json_t *first = json_array_get(json_object_get(snapshot, "files"), 0);
 
-        return member_text(snapshot, "flat")[0] && member_text(first, "text")[0] &&
-               !member_text(first, "name")[0];
+        return json_get_string(snapshot, "flat")[0] && json_get_string(first, "text")[0] &&
+               !json_get_string(first, "name")[0];
 }
 
 bool version_is_valid(const json_t *version)
 {
-        const char *id = member_text(version, "id");
+        const char *id = json_get_string(version, "id");
 
-        return member_number(version, "format") == VERSION_FORMAT && member_number(version, "number") > 0 &&
-               strlen(id) == ID_DIGITS && strspn(id, "0123456789abcdef") == ID_DIGITS &&
-               has_files(json_object_get(version, "next")) && has_files(json_object_get(version, "previous"));
+        return json_get_integer(version, "format") == VERSION_FORMAT &&
+               json_get_integer(version, "number") > 0 && strlen(id) == ID_DIGITS &&
+               strspn(id, "0123456789abcdef") == ID_DIGITS && has_files(json_object_get(version, "next")) &&
+               has_files(json_object_get(version, "previous"));
 }
 
 /* --- files --- */
@@ -156,8 +158,8 @@ static void add_to_history(const struct options *o, const json_t *version)
         char name[96], current[2 * PATH_SIZE], path[2 * PATH_SIZE];
 
         text_format(name, sizeof(name), "version-%010lld-%010lld-%s.json",
-                    (long long)member_number(version, "term"), (long long)member_number(version, "number"),
-                    member_text(version, "id"));
+                    (long long)json_get_integer(version, "term"),
+                    (long long)json_get_integer(version, "number"), json_get_string(version, "id"));
         unlink(store_path(o, name, path));
         if (link(store_path(o, PATH_VERSION_CURRENT, current), path) == -1)
                 return;
@@ -189,10 +191,10 @@ json_t *store_snapshot(const struct options *o, json_int_t number)
 
         for (size_t i = found.gl_pathc; i > 0 && !snapshot; i--) {
                 json_t *version = store_read(o, found.gl_pathv[i - 1]);
-                json_int_t own = version_is_valid(version) ? member_number(version, "number") : -1;
+                json_int_t own = version_is_valid(version) ? json_get_integer(version, "number") : -1;
                 if (own == number)
                         snapshot = json_incref(json_object_get(version, "next"));
-                else if (own == number + 1 && member_flag(version, "found"))
+                else if (own == number + 1 && json_get_bool(version, "found"))
                         snapshot = json_incref(json_object_get(version, "previous"));
                 json_decref(version);
         }
@@ -237,7 +239,7 @@ bool store_commit(const struct options *o, const json_t *version, span remaining
 {
         char staged[2 * PATH_SIZE], path[2 * PATH_SIZE], line[64];
         bool unconfirmed = version_state(version) == VERSION_UNCONFIRMED;
-        size_t n = text_format(line, sizeof(line), "%s %" PRId64 "\n", member_text(version, "id"),
+        size_t n = text_format(line, sizeof(line), "%s %" PRId64 "\n", json_get_string(version, "id"),
                                instant_add(instant_now(), remaining).us);
         int error = unconfirmed ? -file_replace(deadline_path(o, path), line, n, 0600) : 0;
 
@@ -259,7 +261,7 @@ span store_remaining(const struct options *o, const json_t *version)
         instant now = instant_now();
 
         if (file_read(deadline_path(o, path), line, sizeof(line) - 1) <= ID_DIGITS ||
-            strstr(line, member_text(version, "id")) != line)
+            strstr(line, json_get_string(version, "id")) != line)
                 return SPAN_ZERO;
         instant deadline = {strtoll(line + ID_DIGITS, NULL, 10)};
         return instant_before(now, deadline) ? span_between(now, deadline) : SPAN_ZERO;

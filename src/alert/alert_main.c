@@ -17,6 +17,7 @@
 
 #include "base/curl_compat.h"
 #include "base/file.h"
+#include "base/json.h"
 #include "base/privilege.h"
 #include "base/redact.h"
 #include "base/secret.h"
@@ -42,9 +43,7 @@
 
 const char *text_of(const struct message *m, const char *key)
 {
-        const char *text = json_string_value(json_object_get(m->json, key));
-
-        return text ? text : "";
+        return json_get_string(m->json, key);
 }
 
 int fail(const char *what, const char *why)
@@ -229,16 +228,9 @@ static int call_webhook(struct message *m)
 
 /* --- System log --- */
 
-static const char *member(const json_t *object, const char *name)
-{
-        const char *text = json_string_value(json_object_get(object, name));
-
-        return text != NULL ? text : "";
-}
-
 static int log_one(const struct message *m, const json_t *one)
 {
-        const char *alert = member(one, "alert");
+        const char *alert = json_get_string(one, "alert");
         bool good = strcmp(alert, "up") == 0 || strcmp(alert, "moved") == 0 ||
                     strcmp(alert, "acknowledged") == 0 || strcmp(alert, "resolved") == 0;
         const char *fields[] = {"HAVEN_CLUSTER",
@@ -246,22 +238,22 @@ static int log_one(const struct message *m, const json_t *one)
                                 "HAVEN_ALERT",
                                 alert,
                                 "HAVEN_EVENT",
-                                member(one, "event"),
+                                json_get_string(one, "event"),
                                 "HAVEN_SUBJECT",
-                                member(one, "subject"),
+                                json_get_string(one, "subject"),
                                 "HAVEN_TEXT",
-                                member(one, "text"),
+                                json_get_string(one, "text"),
                                 "HAVEN_NODE",
-                                member(one, "node"),
+                                json_get_string(one, "node"),
                                 "HAVEN_TIME",
-                                member(one, "time"),
+                                json_get_string(one, "time"),
                                 "HAVEN_ID",
                                 text_of(m, "id"),
                                 NULL};
         char text[1024];
 
-        text_format(text, sizeof(text), "%s: %s %s: %s", text_of(m, "cluster"), alert, member(one, "subject"),
-                    member(one, "text"));
+        text_format(text, sizeof(text), "%s: %s %s: %s", text_of(m, "cluster"), alert,
+                    json_get_string(one, "subject"), json_get_string(one, "text"));
         return system_log("haven-alert", good ? LOG_NOTICE : LOG_ALERT, text, fields);
 }
 

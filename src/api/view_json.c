@@ -2,6 +2,7 @@
 #include "api/view_json.h"
 
 #include "api/view_problems.h"
+#include "base/json.h"
 #include "base/text.h"
 
 #include <assert.h>
@@ -344,24 +345,10 @@ json_t *view_event_to_json(const struct view_event *e)
 
 static void get_string(const json_t *object, const char *key, char *text, size_t size)
 {
-        const char *value = json_string_value(json_object_get(object, key));
-
-        text_copy(text, size, value ? value : "");
+        text_copy(text, size, json_get_string(object, key));
 }
 
 #define GET_STRING(object, key, field) get_string(object, key, field, sizeof(field))
-
-static int64_t get_integer(const json_t *object, const char *key, int64_t missing)
-{
-        const json_t *value = json_object_get(object, key);
-
-        return json_is_integer(value) ? json_integer_value(value) : missing;
-}
-
-static bool get_bool(const json_t *object, const char *key)
-{
-        return json_is_true(json_object_get(object, key));
-}
 
 /* Looks up an array, and returns its length, limited to `room`. */
 static int get_array(const json_t *object, const char *key, int room, json_t **ret_array)
@@ -374,18 +361,18 @@ static int get_array(const json_t *object, const char *key, int room, json_t **r
 
 static void read_speed(const json_t *json, struct view_speed *s)
 {
-        s->heartbeat_us = get_integer(json, "heartbeat_us", 0);
-        s->dead_us = get_integer(json, "dead_us", 0);
-        s->held_us = get_integer(json, "held_us", 0);
-        s->chosen = get_bool(json, "chosen");
-        s->least_us = get_integer(json, "least_us", 0);
-        s->could_us = get_integer(json, "could_us", 0);
-        s->without_us = get_integer(json, "without_us", 0);
-        s->restart_least_us = get_integer(json, "restart_least_us", 0);
+        s->heartbeat_us = json_get_integer_or(json, "heartbeat_us", 0);
+        s->dead_us = json_get_integer_or(json, "dead_us", 0);
+        s->held_us = json_get_integer_or(json, "held_us", 0);
+        s->chosen = json_get_bool(json, "chosen");
+        s->least_us = json_get_integer_or(json, "least_us", 0);
+        s->could_us = json_get_integer_or(json, "could_us", 0);
+        s->without_us = json_get_integer_or(json, "without_us", 0);
+        s->restart_least_us = json_get_integer_or(json, "restart_least_us", 0);
         GET_STRING(json, "restart_cause", s->restart_cause);
         GET_STRING(json, "cause", s->cause);
-        s->late_us = get_integer(json, "late_us", 0);
-        s->wall_us = get_integer(json, "wall_us", 0);
+        s->late_us = json_get_integer_or(json, "late_us", 0);
+        s->wall_us = json_get_integer_or(json, "wall_us", 0);
 }
 
 static void read_node(const json_t *node, struct view_node *n)
@@ -399,18 +386,18 @@ static void read_node(const json_t *node, struct view_node *n)
         GET_STRING(node, "text", n->text);
         GET_STRING(node, "watchdog", n->watchdog);
         GET_STRING(node, "power", n->power);
-        n->self = get_bool(node, "self");
-        n->config_differs = get_bool(node, "config_differs");
-        n->maintenance = get_bool(node, "maintenance");
+        n->self = json_get_bool(node, "self");
+        n->config_differs = json_get_bool(node, "config_differs");
+        n->maintenance = json_get_bool(node, "maintenance");
         GET_STRING(node, "boot", boot);
         n->boot = strtoull(boot, NULL, 16);
-        n->core = (uint32_t)get_integer(node, "core", 0);
+        n->core = (uint32_t)json_get_integer_or(node, "core", 0);
         n->link_count = get_array(node, "links", LINKS_MAX, &links);
         for (int i = 0; i < n->link_count; i++) {
                 const json_t *link = json_array_get(links, (size_t)i);
                 GET_STRING(link, "name", n->link[i].name);
                 GET_STRING(link, "state", n->link[i].state);
-                n->link[i].silent_us = get_integer(link, "silent_us", -1);
+                n->link[i].silent_us = json_get_integer_or(link, "silent_us", -1);
         }
 }
 
@@ -426,14 +413,14 @@ static void read_copies(const json_t *group, struct view_group *g)
                 GET_STRING(copy, "role", c->role);
                 GET_STRING(copy, "unit", g->copies_unit);
                 GET_STRING(copy, "text", c->text);
-                c->counts = get_bool(copy, "counts");
-                c->position = (uint64_t)get_integer(copy, "position", 0);
-                c->behind = get_integer(copy, "behind", -1);
-                c->behind_seconds = get_integer(copy, "behind_seconds", -1);
-                c->lag_us = get_integer(copy, "lag_us", -1);
-                c->asynchronous = get_bool(copy, "asynchronous");
-                c->never_promoted = get_bool(copy, "never_promoted");
-                c->delay_us = get_integer(copy, "delay_us", 0);
+                c->counts = json_get_bool(copy, "counts");
+                c->position = (uint64_t)json_get_integer_or(copy, "position", 0);
+                c->behind = json_get_integer_or(copy, "behind", -1);
+                c->behind_seconds = json_get_integer_or(copy, "behind_seconds", -1);
+                c->lag_us = json_get_integer_or(copy, "lag_us", -1);
+                c->asynchronous = json_get_bool(copy, "asynchronous");
+                c->never_promoted = json_get_bool(copy, "never_promoted");
+                c->delay_us = json_get_integer_or(copy, "delay_us", 0);
         }
 }
 
@@ -451,8 +438,8 @@ static void read_eligibility(const json_t *group, struct view_group *g)
 
 static void read_freezing(const json_t *group, struct view_freezing *f)
 {
-        f->configured = get_bool(group, "freeze_configured");
-        f->possible = get_bool(group, "freeze_possible");
+        f->configured = json_get_bool(group, "freeze_configured");
+        f->possible = json_get_bool(group, "freeze_possible");
         GET_STRING(group, "freeze_text", f->text);
 }
 
@@ -483,14 +470,14 @@ static void read_group(const json_t *group, struct view_group *g)
         read_freezing(group, &g->freezing);
         GET_STRING(group, "node", g->node);
         GET_STRING(group, "epoch", g->epoch);
-        g->since_us = get_integer(group, "since_us", 0);
-        g->age_us = get_integer(group, "age_us", -1);
+        g->since_us = json_get_integer_or(group, "since_us", 0);
+        g->age_us = json_get_integer_or(group, "age_us", -1);
         GET_STRING(group, "text", g->text);
         GET_STRING(group, "failed_on", g->failed_on);
         const json_t *drill = json_object_get(group, "drill");
-        g->drill.since_us = get_integer(drill, "since_us", 0);
-        g->drill.age_us = get_integer(drill, "age_us", 0);
-        g->drill.outage_us = get_integer(drill, "outage_us", 0);
+        g->drill.since_us = json_get_integer_or(drill, "since_us", 0);
+        g->drill.age_us = json_get_integer_or(drill, "age_us", 0);
+        g->drill.outage_us = json_get_integer_or(drill, "outage_us", 0);
         GET_STRING(drill, "from", g->drill.from);
         GET_STRING(drill, "to", g->drill.to);
         g->everywhere = json_is_array(json_object_get(group, "everywhere"));
@@ -499,8 +486,8 @@ static void read_group(const json_t *group, struct view_group *g)
                 const json_t *place = json_array_get(places, (size_t)i);
                 GET_STRING(place, "node", g->place[i].node);
                 GET_STRING(place, "state", g->place[i].state);
-                g->place[i].since_us = get_integer(place, "since_us", 0);
-                g->place[i].age_us = get_integer(place, "age_us", -1);
+                g->place[i].since_us = json_get_integer_or(place, "since_us", 0);
+                g->place[i].age_us = json_get_integer_or(place, "age_us", -1);
         }
         g->resource_count = get_array(group, "resources", RESOURCES_MAX, &resources);
         for (int i = 0; i < g->resource_count; i++) {
@@ -516,7 +503,7 @@ static void read_group(const json_t *group, struct view_group *g)
                 GET_STRING(check, "name", g->check[i].name);
                 GET_STRING(check, "state", g->check[i].state);
                 GET_STRING(check, "text", g->check[i].text);
-                g->check[i].age_us = get_integer(check, "age_us", -1);
+                g->check[i].age_us = json_get_integer_or(check, "age_us", -1);
         }
         read_copies(group, g);
 }
@@ -548,31 +535,31 @@ int view_from_json(const json_t *json, struct view *v)
         GET_STRING(json, "cluster", v->cluster);
         GET_STRING(json, "self", v->self);
         GET_STRING(json, "leader", v->leader);
-        v->term = (uint32_t)get_integer(json, "term", 0);
+        v->term = (uint32_t)json_get_integer_or(json, "term", 0);
         GET_STRING(json, "document", v->document);
-        v->quorum_held = get_bool(quorum, "held");
+        v->quorum_held = json_get_bool(quorum, "held");
         GET_STRING(quorum, "code", v->quorum_code);
         GET_STRING(quorum, "arbiter", v->arbiter);
         GET_STRING(quorum, "arbiter_code", v->arbiter_code);
         GET_STRING(quorum, "strength", v->strength);
         GET_STRING(quorum, "text", v->arbiter_text);
-        v->arbiter_age_us = get_integer(quorum, "age_us", -1);
-        v->votes = (int)get_integer(quorum, "votes", 0);
-        v->votes_needed = (int)get_integer(quorum, "needed", 0);
+        v->arbiter_age_us = json_get_integer_or(quorum, "age_us", -1);
+        v->votes = (int)json_get_integer_or(quorum, "votes", 0);
+        v->votes_needed = (int)json_get_integer_or(quorum, "needed", 0);
         GET_STRING(quorum, "survives", v->survives);
         GET_STRING(quorum, "stops", v->stops);
         GET_STRING(json, "promise", v->promise);
         GET_STRING(json, "timing", v->timing);
         /* Older releases do not send "timing_pending". They indicate a pending change by appending a second
          * clause, after a semicolon, to the text in "timing". */
-        v->timing_pending = json_object_get(json, "timing_pending") ? get_bool(json, "timing_pending")
+        v->timing_pending = json_object_get(json, "timing_pending") ? json_get_bool(json, "timing_pending")
                                                                     : strchr(v->timing, ';') != NULL;
         read_speed(json_object_get(json, "speed"), &v->speed);
         GET_STRING(gate, "state", v->gate);
         GET_STRING(gate, "text", v->gate_text);
         read_unavailable(json, v);
         view_problems_from_json(json, v);
-        v->maintenance = get_bool(maintenance, "on");
+        v->maintenance = json_get_bool(maintenance, "on");
         GET_STRING(maintenance, "text", v->maintenance_text);
         GET_STRING(maintenance, "who", v->maintenance_who);
         GET_STRING(maintenance, "why", v->maintenance_why);
@@ -595,19 +582,19 @@ int view_from_json(const json_t *json, struct view *v)
                 const json_t *watch = json_array_get(array, (size_t)i);
                 GET_STRING(watch, "name", v->watch[i].name);
                 GET_STRING(watch, "node", v->watch[i].node);
-                v->watch[i].up = (int)get_integer(watch, "up", 0);
-                v->watch[i].down = (int)get_integer(watch, "down", 0);
-                v->watch[i].unknown = (int)get_integer(watch, "unknown", 0);
+                v->watch[i].up = (int)json_get_integer_or(watch, "up", 0);
+                v->watch[i].down = (int)json_get_integer_or(watch, "down", 0);
+                v->watch[i].unknown = (int)json_get_integer_or(watch, "unknown", 0);
                 GET_STRING(watch, "text", v->watch[i].text);
         }
         const json_t *alerts = json_object_get(json, "alerts");
-        v->alerts_waiting = (int)get_integer(alerts, "waiting", 0);
+        v->alerts_waiting = (int)json_get_integer_or(alerts, "waiting", 0);
         GET_STRING(alerts, "text", v->alerts_text);
         v->refusal_count = get_array(json, "refused", VIEW_REFUSALS_MAX, &array);
         for (int i = 0; i < v->refusal_count; i++) {
                 const json_t *refusal = json_array_get(array, (size_t)i);
                 GET_STRING(refusal, "reason", v->refusal[i].reason);
-                v->refusal[i].count = (uint64_t)get_integer(refusal, "count", 0);
+                v->refusal[i].count = (uint64_t)json_get_integer_or(refusal, "count", 0);
                 GET_STRING(refusal, "last_from", v->refusal[i].last_from);
         }
         return 0;
@@ -618,8 +605,8 @@ int view_event_from_json(const json_t *json, struct view_event *e)
         memset(e, 0, sizeof(*e));
         if (!json_is_integer(json_object_get(json, "number")))
                 return -EBADMSG;
-        e->number = (uint64_t)get_integer(json, "number", 0);
-        e->wall_us = get_integer(json, "wall_us", 0);
+        e->number = (uint64_t)json_get_integer_or(json, "number", 0);
+        e->wall_us = json_get_integer_or(json, "wall_us", 0);
         GET_STRING(json, "kind", e->kind);
         GET_STRING(json, "code", e->code);
         GET_STRING(json, "subject", e->subject);

@@ -2,6 +2,7 @@
 #include "api/view_problems.h"
 
 #include "api/view_json.h"
+#include "base/json.h"
 #include "base/text.h"
 
 #include <assert.h>
@@ -33,13 +34,6 @@ void view_problems_to_json(const struct view *v, json_t *json)
         json_object_set_new(json, "problems_omitted", json_integer(v->problems_omitted));
 }
 
-static const char *string_of(const json_t *object, const char *key)
-{
-        const char *value = json_string_value(json_object_get(object, key));
-
-        return value ? value : "";
-}
-
 static void read_problems(const json_t *array, bool confirmed, struct view *v)
 {
         for (size_t i = 0; i < json_array_size(array); i++) {
@@ -49,21 +43,21 @@ static void read_problems(const json_t *array, bool confirmed, struct view *v)
                         continue;
                 }
                 struct problem *p = &v->problem[v->problem_count++];
-                *p = (struct problem){.severity = problem_severity_of(string_of(json, "severity")),
+                *p = (struct problem){.severity = problem_severity_of(json_get_string(json, "severity")),
                                       .confirmed = confirmed,
                                       .since_us = json_integer_value(json_object_get(json, "since_us"))};
-                text_copy(p->code, sizeof(p->code), string_of(json, "code"));
-                text_copy(p->object, sizeof(p->object), string_of(json, "object"));
-                text_copy(p->group, sizeof(p->group), string_of(json, "group"));
-                text_copy(p->node, sizeof(p->node), string_of(json, "node"));
-                text_copy(p->cause, sizeof(p->cause), string_of(json, "cause"));
-                text_copy(p->remedy, sizeof(p->remedy), string_of(json, "remedy"));
+                text_copy(p->code, sizeof(p->code), json_get_string(json, "code"));
+                text_copy(p->object, sizeof(p->object), json_get_string(json, "object"));
+                text_copy(p->group, sizeof(p->group), json_get_string(json, "group"));
+                text_copy(p->node, sizeof(p->node), json_get_string(json, "node"));
+                text_copy(p->cause, sizeof(p->cause), json_get_string(json, "cause"));
+                text_copy(p->remedy, sizeof(p->remedy), json_get_string(json, "remedy"));
         }
 }
 
 void view_problems_from_json(const json_t *json, struct view *v)
 {
-        text_copy(v->health, sizeof(v->health), string_of(json, "health"));
+        text_copy(v->health, sizeof(v->health), json_get_string(json, "health"));
         v->problem_count = 0;
         v->problems_omitted = (int)json_integer_value(json_object_get(json, "problems_omitted"));
         read_problems(json_object_get(json, "problems"), true, v);

@@ -1,6 +1,7 @@
 /* `haven mirror verify`: compares the files of every node with their checksums, and repairs them on request. */
 #include "cli/mirror.h"
 
+#include "base/json.h"
 #include "base/text.h"
 
 #include <string.h>
@@ -12,16 +13,6 @@ struct outcome {
         bool unrepaired;
 };
 
-static long long number(const json_t *row, const char *key)
-{
-        return json_integer_value(json_object_get(row, key));
-}
-
-static bool flag(const json_t *row, const char *key)
-{
-        return json_is_true(json_object_get(row, key));
-}
-
 static void print_file(const struct mirror_run *run, const json_t *row)
 {
         text_print(stdout, cli_text(row, "node"));
@@ -29,28 +20,31 @@ static void print_file(const struct mirror_run *run, const json_t *row)
         mirror_print_path(run, row);
         putchar(' ');
         text_print(stdout, cli_text(row, "reason"));
-        puts(flag(row, "repaired") ? "; repaired" : "");
+        puts(json_get_bool(row, "repaired") ? "; repaired" : "");
 }
 
 static void print_summary(const struct mirror_run *run, const json_t *row)
 {
-        long long files = number(row, "files"), mismatches = number(row, "mismatches");
+        long long files = json_get_integer(row, "files"), mismatches = json_get_integer(row, "mismatches");
 
         text_print(stdout, cli_text(row, "node"));
-        printf(" (%s): %s: verified %lld file%s, %lld bytes; ", flag(row, "primary") ? "primary" : "replica",
-               run->mirror->name, files, files == 1 ? "" : "s", number(row, "bytes"));
+        printf(" (%s): %s: verified %lld file%s, %lld bytes; ",
+               json_get_bool(row, "primary") ? "primary" : "replica", run->mirror->name, files,
+               files == 1 ? "" : "s", json_get_integer(row, "bytes"));
         if (mismatches == 0)
                 fputs("no mismatches", stdout);
         else
                 printf("%lld mismatch%s, %lld repaired", mismatches, mismatches == 1 ? "" : "es",
-                       number(row, "repaired"));
-        if (number(row, "skipped") > 0)
+                       json_get_integer(row, "repaired"));
+        if (json_get_integer(row, "skipped") > 0)
                 printf("; files skipped because they are being written or cannot be opened: %lld",
-                       number(row, "skipped"));
-        if (number(row, "missing") > 0)
-                printf("; files not received yet: %lld (see 'haven mirror list')", number(row, "missing"));
-        puts(flag(row, "compared") ? ""
-                                   : "; not compared with the primary, because the replica is not connected");
+                       json_get_integer(row, "skipped"));
+        if (json_get_integer(row, "missing") > 0)
+                printf("; files not received yet: %lld (see 'haven mirror list')",
+                       json_get_integer(row, "missing"));
+        puts(json_get_bool(row, "compared")
+                     ? ""
+                     : "; not compared with the primary, because the replica is not connected");
 }
 
 static void on_row(struct mirror_run *run, const json_t *row, void *user)
@@ -69,8 +63,9 @@ static void on_row(struct mirror_run *run, const json_t *row, void *user)
         else
                 print_file(run, row);
         fflush(stdout);
-        o->unrepaired |= summary && number(row, "repaired") < number(row, "mismatches");
-        if (summary && (o->unrepaired || number(row, "missing") > 0 || !flag(row, "compared")))
+        o->unrepaired |= summary && json_get_integer(row, "repaired") < json_get_integer(row, "mismatches");
+        if (summary &&
+            (o->unrepaired || json_get_integer(row, "missing") > 0 || !json_get_bool(row, "compared")))
                 run->status = CLI_NOT_DONE;
 }
 

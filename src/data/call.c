@@ -2,6 +2,7 @@
  * haven-data. */
 #include "data/call.h"
 
+#include "base/json.h"
 #include "base/text.h"
 
 #include <jansson.h>
@@ -36,31 +37,24 @@ const char *data_state_name(enum data_state state)
         return states[state];
 }
 
-static size_t dump(json_t *json, char *text, size_t size)
-{
-        size_t n = json == NULL ? 0 : json_dumpb(json, text, size, JSON_COMPACT);
-
-        json_decref(json);
-        return n > size ? 0 : n;
-}
-
 size_t data_call_write(const struct data_call *call, char *text, size_t size)
 {
-        return dump(json_pack("{s:{s:I, s:s, s:I, s:b, s:b, s:b, s:I}}", "call", "id", (json_int_t)call->id,
-                              "operation", operations[call->operation], "seconds", (json_int_t)call->seconds,
-                              "accept_loss", (int)call->accept_loss, "asynchronous", (int)call->asynchronous,
-                              "delayed", (int)call->delayed, "expires", (json_int_t)call->expires),
-                    text, size);
+        return json_encode_and_release(
+                json_pack("{s:{s:I, s:s, s:I, s:b, s:b, s:b, s:I}}", "call", "id", (json_int_t)call->id,
+                          "operation", operations[call->operation], "seconds", (json_int_t)call->seconds,
+                          "accept_loss", (int)call->accept_loss, "asynchronous", (int)call->asynchronous,
+                          "delayed", (int)call->delayed, "expires", (json_int_t)call->expires),
+                text, size);
 }
 
 size_t data_report_write(const struct data_report *r, char *text, size_t size)
 {
-        return dump(json_pack("{s:{s:I, s:s, s:I, s:s, s:s, s:s, s:b, s:b, s:I}}", "report", "call",
-                              (json_int_t)r->call, "refusal", r->refusal, "id", (json_int_t)r->id,
-                              "operation", operations[r->operation], "state", states[r->state], "error",
-                              r->error, "ready", (int)r->ready, "lowers_limits", (int)r->lowers_limits, "pid",
-                              (json_int_t)r->pid),
-                    text, size);
+        return json_encode_and_release(
+                json_pack("{s:{s:I, s:s, s:I, s:s, s:s, s:s, s:b, s:b, s:I}}", "report", "call",
+                          (json_int_t)r->call, "refusal", r->refusal, "id", (json_int_t)r->id, "operation",
+                          operations[r->operation], "state", states[r->state], "error", r->error, "ready",
+                          (int)r->ready, "lowers_limits", (int)r->lowers_limits, "pid", (json_int_t)r->pid),
+                text, size);
 }
 
 /* Parses a message if it begins with `prefix`. Testing the prefix avoids parsing every other type of message

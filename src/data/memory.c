@@ -2,6 +2,7 @@
 #include "data/memory.h"
 
 #include "base/file.h"
+#include "base/json.h"
 #include "base/text.h"
 
 #include <dirent.h>
@@ -20,22 +21,15 @@ static json_t *identity(const struct data_settings *s)
                          s->resource, "node", s->node[s->self].name);
 }
 
-static bool text_is(const json_t *json, const char *key, const char *text)
-{
-        const char *value = json_string_value(json_object_get(json, key));
-
-        return value != NULL && strcmp(value, text) == 0;
-}
-
 static bool is_of_group(const struct data_settings *s, const json_t *json)
 {
-        return text_is(json, "cluster", s->cluster) && text_is(json, "group", s->group) &&
-               text_is(json, "node", s->node[s->self].name);
+        return json_has_string(json, "cluster", s->cluster) && json_has_string(json, "group", s->group) &&
+               json_has_string(json, "node", s->node[s->self].name);
 }
 
 static bool is_ours(const struct data_settings *s, const json_t *json)
 {
-        return is_of_group(s, json) && text_is(json, "resource", s->resource);
+        return is_of_group(s, json) && json_has_string(json, "resource", s->resource);
 }
 
 static void set_epoch(json_t *json, const char *key, struct epoch e)
@@ -116,7 +110,7 @@ static bool is_memory_of(const struct data_settings *s, const char *directory, c
         const char *resource = json_string_value(json_object_get(json, "resource"));
         text_format(right, sizeof(right), "%s.%s", s->group, resource == NULL ? "" : resource);
         bool found = resource != NULL && text_is_name(resource) && is_of_group(s, json) &&
-                     text_is(json, "data", s->data) && strcmp(called, right) == 0 &&
+                     json_has_string(json, "data", s->data) && strcmp(called, right) == 0 &&
                      text_copy(name, DATA_NAME, resource);
         json_decref(json);
         return found;

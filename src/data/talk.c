@@ -1,6 +1,7 @@
 /* JSON encoding and decoding of the messages between haven-core and haven-data. Linked into both programs. */
 #include "data/talk.h"
 
+#include "base/json.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -15,14 +16,6 @@ static const char *const roles[DATA_ROLES] = {"starting", "follower", "leader", 
 static const char *const copies[DATA_COPIES] = {"unknown", "none", "found", "marked", "stale"};
 static const char *const tls_modes[DATA_TLS_MODES] = {"prefer", "require", "verify"};
 static const char *const streams[DATA_STREAMS] = {"away", "catching-up", "streaming"};
-
-static int word_find(const char *const *words, int n, const char *word)
-{
-        for (int i = 0; i < n; i++)
-                if (word != NULL && strcmp(words[i], word) == 0)
-                        return i;
-        return -1;
-}
 
 const char *data_epoch_format(struct epoch e, char text[static DATA_EPOCH_TEXT])
 {
@@ -66,14 +59,6 @@ uint8_t data_node_find(const struct data_settings *s, const char *name)
 }
 
 /* Encoding. */
-
-static size_t write_out(json_t *json, char *text, size_t size)
-{
-        size_t n = json == NULL ? 0 : json_dumpb(json, text, size, JSON_COMPACT);
-
-        json_decref(json);
-        return n > size ? 0 : n;
-}
 
 static json_t *epoch_to_json(struct epoch e)
 {
@@ -143,7 +128,8 @@ size_t data_settings_write(const struct data_settings *s, char *text, size_t siz
                 json_object_set_new(json, "filesystem", json_string(s->filesystem));
                 json_object_set_new(json, "keep", json_boolean(s->keep));
         }
-        return write_out(json == NULL ? NULL : json_pack("{s:o}", "settings", json), text, size);
+        return json_encode_and_release(json == NULL ? NULL : json_pack("{s:o}", "settings", json), text,
+                                       size);
 }
 
 size_t data_want_write(const struct data_settings *s, const struct data_want *want, char *text, size_t size)
@@ -164,7 +150,7 @@ size_t data_want_write(const struct data_settings *s, const struct data_want *wa
         json_object_set_new(json, "asynchronous", names_to_json(s, want->asynchronous));
         json_object_set_new(json, "delay", json_integer(want->delay));
         json_object_set_new(json, "hung", epoch_to_json(want->hung));
-        return write_out(json, text, size);
+        return json_encode_and_release(json, text, size);
 }
 
 static json_t *followers_to_json(const struct data_settings *s, const struct data_is *is)
@@ -230,12 +216,12 @@ size_t data_is_write(const struct data_settings *s, const struct data_is *is, ch
         json_object_set_new(json, "stalled", json_boolean(is->stalled));
         json_object_set_new(json, "behind", json_boolean(is->behind));
         json_object_set_new(json, "caught_up", epoch_to_json(is->caught_up));
-        return write_out(json, text, size);
+        return json_encode_and_release(json, text, size);
 }
 
 size_t data_event_write(const char *event, char *text, size_t size)
 {
-        return write_out(json_pack("{s:s}", "event", event), text, size);
+        return json_encode_and_release(json_pack("{s:s}", "event", event), text, size);
 }
 
 /* Decoding. The functions record only the first error, in `why`. */
@@ -304,7 +290,7 @@ static uint64_t read_number(struct read *r, const char *key, uint64_t most)
 
 static int read_word(struct read *r, const char *key, const char *const *words, int n)
 {
-        int word = word_find(words, n, json_string_value(value(r, key)));
+        int word = json_get_enum(r->json, key, words, n);
 
         if (word == -1)
                 wrong(r, key, "is missing, or has a value that this version of haven does not recognize");

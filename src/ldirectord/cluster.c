@@ -2,6 +2,7 @@
  * haven-ldirectord does not compete with it for the table. */
 #include "ldirectord/standin.h"
 
+#include "base/json.h"
 #include "base/text.h"
 #include "main/alive.h"
 #include "main/paths.h"
@@ -74,13 +75,6 @@ static bool follows(const json_t *director, const char *config)
         return found;
 }
 
-static const char *text_of(const json_t *object, const char *name)
-{
-        const char *text = json_string_value(json_object_get(object, name));
-
-        return text ? text : "";
-}
-
 bool cluster_is_there(void)
 {
         return havend_lives(havend_socket());
@@ -94,16 +88,16 @@ enum cluster_answer cluster_ask(const char *config, char who[static 128])
         enum cluster_answer found = runs && !lvs ? CLUSTER_SILENT : CLUSTER_NONE;
         size_t i;
 
-        text_copy(who, 128, text_of(answer, "error"));
+        text_copy(who, 128, json_get_string(answer, "error"));
         json_array_foreach(json_object_get(lvs, "directors"), i, director)
         {
                 if (found != CLUSTER_NONE || !follows(director, config))
                         continue;
-                found = strcmp(text_of(director, "state"), "active") == 0  ? CLUSTER_ACTIVE
+                found = strcmp(json_get_string(director, "state"), "active") == 0  ? CLUSTER_ACTIVE
                         : json_is_true(json_object_get(director, "ready")) ? CLUSTER_STANDBY
                                                                            : CLUSTER_RESTS;
-                snprintf(who, 128, "director %s of group %s", text_of(director, "name"),
-                         text_of(director, "group"));
+                snprintf(who, 128, "director %s of group %s", json_get_string(director, "name"),
+                         json_get_string(director, "group"));
         }
         json_decref(answer);
         return found;

@@ -1,6 +1,7 @@
 /* Converts a mirror's options from the configuration, and to and from the JSON that haven-mirror receives. */
 #include "mirror/options.h"
 
+#include "base/json.h"
 #include "base/text.h"
 
 #include <jansson.h>
@@ -34,13 +35,6 @@ json_t *mirror_options_to_json(const struct mirror_options *o)
                          "replicate_security", o->security_attributes == MIRROR_SECURITY_REPLICATE);
 }
 
-static bool take_text(const json_t *json, const char *key, char *to, size_t size)
-{
-        const char *text = json_string_value(json_object_get(json, key));
-
-        return text && text_copy(to, size, text);
-}
-
 bool mirror_options_from_json(const json_t *json, struct mirror_options *ret)
 {
         ret->scrub_ms = json_integer_value(json_object_get(json, "scrub_ms"));
@@ -53,6 +47,6 @@ bool mirror_options_from_json(const json_t *json, struct mirror_options *ret)
         ret->security_attributes = json_is_true(json_object_get(json, "replicate_security"))
                                            ? MIRROR_SECURITY_REPLICATE
                                            : MIRROR_SECURITY_REPORT;
-        return take_text(json, "exclude", ret->exclude, sizeof(ret->exclude)) &&
-               take_text(json, "on_change", ret->on_change, sizeof(ret->on_change));
+        return json_copy_string(json, "exclude", ret->exclude, sizeof(ret->exclude)) &&
+               json_copy_string(json, "on_change", ret->on_change, sizeof(ret->on_change));
 }

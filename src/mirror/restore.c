@@ -5,6 +5,7 @@
  * the administrator has to act, "reason". */
 #include "mirror/deleted.h"
 
+#include "base/json.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "mirror/restore_entry.h"
@@ -39,9 +40,7 @@ struct restore {
 
 static const char *node_member(const struct restore *s, size_t node, const char *key)
 {
-        const char *text = json_string_value(json_object_get(json_array_get(s->nodes, node), key));
-
-        return text ? text : "";
+        return json_get_string(json_array_get(s->nodes, node), key);
 }
 
 static bool add_candidate(struct restore *s, size_t node, const json_t *row)

@@ -1,6 +1,7 @@
 /* Encodes and decodes the JSON messages between haven-core and haven-mirror. Both programs link this file. */
 #include "mirror/talk.h"
 
+#include "base/json.h"
 #include "base/text.h"
 
 #include <jansson.h>
@@ -15,33 +16,26 @@ void mirror_name(const char *cluster, const char *group, const char *path, char 
         text_format(ret_name, MIRROR_NAME, "%s %s %s", cluster, group, path);
 }
 
-static size_t write_out(json_t *json, char *text, size_t size)
-{
-        size_t n = json ? json_dumpb(json, text, size, JSON_COMPACT) : 0;
-
-        json_decref(json);
-        return n > size ? 0 : n;
-}
-
 size_t mirror_settings_write(const struct mirror_settings *s, char *text, size_t size)
 {
-        return write_out(json_pack("{s:{s:s, s:s, s:s, s:s, s:s, s:s, s:i, s:s, s:s, s:s, s:s, s:o}}",
-                                   "settings", "cluster", s->cluster, "node", s->node, "path", s->path,
-                                   "name", s->name, "manifest", s->manifest, "address", s->address, "port",
-                                   (int)s->port, "secret", s->secret, "receivers", s->receivers, "owners",
-                                   s->owners, "run_dir", s->run_dir, "options",
-                                   mirror_options_to_json(&s->options)),
-                         text, size);
+        return json_encode_and_release(
+                json_pack("{s:{s:s, s:s, s:s, s:s, s:s, s:s, s:i, s:s, s:s, s:s, s:s, s:o}}", "settings",
+                          "cluster", s->cluster, "node", s->node, "path", s->path, "name", s->name,
+                          "manifest", s->manifest, "address", s->address, "port", (int)s->port, "secret",
+                          s->secret, "receivers", s->receivers, "owners", s->owners, "run_dir", s->run_dir,
+                          "options", mirror_options_to_json(&s->options)),
+                text, size);
 }
 
 size_t mirror_want_write(const struct mirror_want *w, char *text, size_t size)
 {
-        return write_out(json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:b, s:I, s:I, s:I, s:I}", "want",
-                                   goals[w->goal], "heir", w->heir, "others", w->others, "peers", w->peers,
-                                   "epoch", w->epoch, "owner", w->owner, "begin", (int)w->begin, "settle_ms",
-                                   (json_int_t)w->settle_ms, "rate", (json_int_t)w->rate, "loss_ms",
-                                   (json_int_t)w->loss_ms, "order", (json_int_t)w->order),
-                         text, size);
+        return json_encode_and_release(
+                json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:b, s:I, s:I, s:I, s:I}", "want", goals[w->goal],
+                          "heir", w->heir, "others", w->others, "peers", w->peers, "epoch", w->epoch, "owner",
+                          w->owner, "begin", (int)w->begin, "settle_ms", (json_int_t)w->settle_ms, "rate",
+                          (json_int_t)w->rate, "loss_ms", (json_int_t)w->loss_ms, "order",
+                          (json_int_t)w->order),
+                text, size);
 }
 
 static json_t *write_problems(const struct mirror_said *s)
@@ -80,51 +74,28 @@ size_t mirror_said_write(const struct mirror_said *s, char *text, size_t size)
         json_object_set_new(json, "idle_ms", json_integer(s->idle_ms));
         if (s->problem_count > 0)
                 json_object_set_new(json, "problems", write_problems(s));
-        return write_out(json, text, size);
+        return json_encode_and_release(json, text, size);
 }
 
 /* --- Decoding --- */
 
-/* Copies a string member. Returns false if it is missing or too long. */
-static bool take(const json_t *json, const char *key, char *to, size_t size)
-{
-        const char *text = json_string_value(json_object_get(json, key));
-
-        return text && text_copy(to, size, text);
-}
-
-static uint64_t number(const json_t *json, const char *key)
-{
-        return (uint64_t)json_integer_value(json_object_get(json, key));
-}
-
-static int word(const json_t *json, const char *key, const char *const *words, int count)
-{
-        const char *text = json_string_value(json_object_get(json, key));
-
-        for (int i = 0; text && i < count; i++)
-                if (strcmp(words[i], text) == 0)
-                        return i;
-        return -1;
-}
-
 bool mirror_settings_read(const char *text, size_t n, struct mirror_settings *ret)
 {
         json_t *json = json_loadb(text, n, 0, NULL), *s = json_object_get(json, "settings");
-        bool good = take(s, "cluster", ret->cluster, sizeof(ret->cluster)) &&
-                    take(s, "node", ret->node, sizeof(ret->node)) &&
-                    take(s, "path", ret->path, sizeof(ret->path)) &&
-                    take(s, "name", ret->name, sizeof(ret->name)) &&
-                    take(s, "manifest", ret->manifest, sizeof(ret->manifest)) &&
-                    take(s, "address", ret->address, sizeof(ret->address)) &&
-                    take(s, "secret", ret->secret, sizeof(ret->secret)) &&
-                    take(s, "receivers", ret->receivers, sizeof(ret->receivers)) &&
-                    take(s, "owners", ret->owners, sizeof(ret->owners)) && ret->path[0] == '/' &&
+        bool good = json_copy_string(s, "cluster", ret->cluster, sizeof(ret->cluster)) &&
+                    json_copy_string(s, "node", ret->node, sizeof(ret->node)) &&
+                    json_copy_string(s, "path", ret->path, sizeof(ret->path)) &&
+                    json_copy_string(s, "name", ret->name, sizeof(ret->name)) &&
+                    json_copy_string(s, "manifest", ret->manifest, sizeof(ret->manifest)) &&
+                    json_copy_string(s, "address", ret->address, sizeof(ret->address)) &&
+                    json_copy_string(s, "secret", ret->secret, sizeof(ret->secret)) &&
+                    json_copy_string(s, "receivers", ret->receivers, sizeof(ret->receivers)) &&
+                    json_copy_string(s, "owners", ret->owners, sizeof(ret->owners)) && ret->path[0] == '/' &&
                     mirror_options_from_json(json_object_get(s, "options"), &ret->options);
 
-        if (!take(s, "run_dir", ret->run_dir, sizeof(ret->run_dir)))
+        if (!json_copy_string(s, "run_dir", ret->run_dir, sizeof(ret->run_dir)))
                 ret->run_dir[0] = '\0';
-        ret->port = (uint16_t)number(s, "port");
+        ret->port = (uint16_t)json_get_integer(s, "port");
         json_decref(json);
         return good;
 }
@@ -132,23 +103,23 @@ bool mirror_settings_read(const char *text, size_t n, struct mirror_settings *re
 bool mirror_want_read(const char *text, size_t n, struct mirror_want *ret)
 {
         json_t *json = json_loadb(text, n, 0, NULL);
-        int goal = word(json, "want", goals, MIRROR_GOALS);
-        bool good = goal >= 0 && take(json, "epoch", ret->epoch, sizeof(ret->epoch)) &&
-                    take(json, "owner", ret->owner, sizeof(ret->owner));
+        int goal = json_get_enum(json, "want", goals, MIRROR_GOALS);
+        bool good = goal >= 0 && json_copy_string(json, "epoch", ret->epoch, sizeof(ret->epoch)) &&
+                    json_copy_string(json, "owner", ret->owner, sizeof(ret->owner));
 
         if (good)
                 ret->goal = (enum mirror_goal)goal;
-        if (!take(json, "others", ret->others, sizeof(ret->others)))
+        if (!json_copy_string(json, "others", ret->others, sizeof(ret->others)))
                 ret->others[0] = '\0';
-        if (!take(json, "peers", ret->peers, sizeof(ret->peers)))
+        if (!json_copy_string(json, "peers", ret->peers, sizeof(ret->peers)))
                 ret->peers[0] = '\0';
-        if (!take(json, "heir", ret->heir, sizeof(ret->heir)))
+        if (!json_copy_string(json, "heir", ret->heir, sizeof(ret->heir)))
                 ret->heir[0] = '\0';
         ret->begin = json_is_true(json_object_get(json, "begin"));
-        ret->settle_ms = (uint32_t)number(json, "settle_ms");
-        ret->rate = number(json, "rate");
-        ret->loss_ms = (int64_t)number(json, "loss_ms");
-        ret->order = number(json, "order");
+        ret->settle_ms = (uint32_t)json_get_integer(json, "settle_ms");
+        ret->rate = (uint64_t)json_get_integer(json, "rate");
+        ret->loss_ms = json_get_integer(json, "loss_ms");
+        ret->order = (uint64_t)json_get_integer(json, "order");
         json_decref(json);
         return good;
 }
@@ -162,11 +133,12 @@ static void read_receivers(const json_t *list, struct mirror_said *s)
         json_array_foreach(list, i, one)
         {
                 struct mirror_receiver *r = &s->receiver[s->count];
-                if (s->count == COUNT(s->receiver) || !take(one, "node", r->node, sizeof(r->node)))
+                if (s->count == COUNT(s->receiver) ||
+                    !json_copy_string(one, "node", r->node, sizeof(r->node)))
                         break;
                 text_clean(r->node);
-                r->unfinished = number(one, "unfinished");
-                r->behind_ms = (int64_t)number(one, "behind_ms");
+                r->unfinished = (uint64_t)json_get_integer(one, "unfinished");
+                r->behind_ms = json_get_integer(one, "behind_ms");
                 s->count++;
         }
 }
@@ -191,33 +163,34 @@ static void read_problems(json_t *problems, struct mirror_said *s)
 bool mirror_said_read(const char *text, size_t n, struct mirror_said *ret)
 {
         json_t *json = json_loadb(text, n, 0, NULL);
-        int role = word(json, "role", roles, MIRROR_ROLES), mark = word(json, "mark", marks, MIRROR_MARKS);
+        int role = json_get_enum(json, "role", roles, MIRROR_ROLES),
+            mark = json_get_enum(json, "mark", marks, MIRROR_MARKS);
         bool good = role >= 0 && mark >= 0 && json_is_string(json_object_get(json, "text"));
 
         if (good) {
                 ret->role = (enum mirror_role)role;
                 ret->mark = (enum mirror_mark)mark;
-                ret->order = number(json, "order");
-                ret->line = number(json, "line");
-                ret->version = number(json, "version");
-                ret->opened = number(json, "opened");
+                ret->order = (uint64_t)json_get_integer(json, "order");
+                ret->line = (uint64_t)json_get_integer(json, "line");
+                ret->version = (uint64_t)json_get_integer(json, "version");
+                ret->opened = (uint64_t)json_get_integer(json, "opened");
                 ret->reboot.damaged = json_is_true(json_object_get(json, "damaged"));
                 ret->reboot.unpublished = json_is_true(json_object_get(json, "unpublished"));
-                ret->handover.line = number(json, "last_line");
-                ret->handover.version = number(json, "last_version");
+                ret->handover.line = (uint64_t)json_get_integer(json, "last_line");
+                ret->handover.version = (uint64_t)json_get_integer(json, "last_version");
                 ret->handover.heir = json_is_true(json_object_get(json, "heir_has_last"));
                 ret->handover.all = json_is_true(json_object_get(json, "all_have_last"));
                 ret->connected = json_is_true(json_object_get(json, "connected"));
-                ret->sent_ms = (int64_t)number(json, "sent_ms");
-                ret->received_ms = (int64_t)number(json, "received_ms");
-                ret->idle_ms = (int64_t)number(json, "idle_ms");
+                ret->sent_ms = json_get_integer(json, "sent_ms");
+                ret->received_ms = json_get_integer(json, "received_ms");
+                ret->idle_ms = json_get_integer(json, "idle_ms");
                 ret->chosen = json_is_true(json_object_get(json, "chosen"));
-                ret->unfinished = number(json, "unfinished");
-                ret->behind_ms = (int64_t)number(json, "behind_ms");
-                ret->aside = number(json, "aside");
+                ret->unfinished = (uint64_t)json_get_integer(json, "unfinished");
+                ret->behind_ms = json_get_integer(json, "behind_ms");
+                ret->aside = (uint64_t)json_get_integer(json, "aside");
                 text_copy(ret->text, sizeof(ret->text), json_string_value(json_object_get(json, "text")));
                 text_clean(ret->text);
-                if (take(json, "lacks", ret->lacks, sizeof(ret->lacks)))
+                if (json_copy_string(json, "lacks", ret->lacks, sizeof(ret->lacks)))
                         text_clean(ret->lacks);
                 read_receivers(json_object_get(json, "receivers"), ret);
                 read_problems(json_object_get(json, "problems"), ret);

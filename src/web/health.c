@@ -3,6 +3,7 @@
 #include "web/health.h"
 
 #include "base/instant.h"
+#include "base/json.h"
 #include "base/text.h"
 
 #include <ctype.h>
@@ -63,25 +64,16 @@ struct health_answer health_check_lag(const char *lag)
         return parse_limit(lag, &limit) ? (struct health_answer){MHD_HTTP_OK, "valid"} : bad_lag;
 }
 
-static bool has_text(const json_t *object, const char *key, const char *text)
-{
-        const char *value = json_string_value(json_object_get(object, key));
-
-        return value && text && strcmp(value, text) == 0;
-}
-
 /* Returns an integer member, or -1 if the member is missing. */
 static int64_t number_of(const json_t *object, const char *key)
 {
-        const json_t *value = json_object_get(object, key);
-
-        return json_is_integer(value) ? json_integer_value(value) : -1;
+        return json_get_integer_or(object, key, -1);
 }
 
 static const json_t *find(const json_t *list, const char *key, const char *name)
 {
         for (size_t i = 0; i < json_array_size(list); i++)
-                if (has_text(json_array_get(list, i), key, name))
+                if (json_has_string(json_array_get(list, i), key, name))
                         return json_array_get(list, i);
         return NULL;
 }
@@ -131,14 +123,14 @@ struct health_answer health_of_replica(const json_t *view, const char *group, co
                 return unavailable("havend does not respond");
         if (!found)
                 return (struct health_answer){MHD_HTTP_NOT_FOUND, "there is no such group"};
-        if (copy && limit.bytes && !has_text(copy, "unit", "bytes"))
+        if (copy && limit.bytes && !json_has_string(copy, "unit", "bytes"))
                 return (struct health_answer){
                         MHD_HTTP_BAD_REQUEST,
                         "invalid value for 'lag': this database measures replication lag in transactions, "
                         "not in bytes; use a number without a unit, or a duration"};
         if (!has_quorum(view))
                 return unavailable("this node has no quorum");
-        if (!has_text(copy, "role", "follows") ||
+        if (!json_has_string(copy, "role", "follows") ||
             !(json_is_true(json_object_get(copy, "counts")) || accepts_asynchronous(copy, lag, &limit)))
                 return unavailable("not a synchronous replica");
         /* A havend of an earlier release, recognized by the missing member "health", does not report the lag.
@@ -154,7 +146,7 @@ struct health_answer health_of_node(const json_t *view)
 
         if (!view)
                 return unavailable("havend does not respond");
-        if (!has_text(node, "state", "online") || !has_quorum(view))
+        if (!json_has_string(node, "state", "online") || !has_quorum(view))
                 return unavailable("this node is offline, in standby or without a quorum");
         return (struct health_answer){MHD_HTTP_OK, "online, with a quorum"};
 }

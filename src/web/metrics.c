@@ -4,6 +4,8 @@
  * format requires. */
 #include "web/metrics.h"
 
+#include "base/json.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 #include <string.h>
@@ -13,18 +15,6 @@ static const char *const group_states[] = {"started", "starting", "stopping", "s
                                            "failed",  "blocked",  "unknown",  NULL};
 static const char *const health_states[] = {"ok", "warning", "critical", "unknown", NULL};
 static const char *const severities[] = {"warning", "redundancy-lost", "service-down", NULL};
-
-static const char *text(const json_t *object, const char *key)
-{
-        const char *value = json_string_value(json_object_get(object, key));
-
-        return value ? value : "";
-}
-
-static int64_t number(const json_t *object, const char *key)
-{
-        return json_integer_value(json_object_get(object, key));
-}
 
 static void begin(FILE *to, const char *name, const char *type, const char *help)
 {
@@ -70,23 +60,24 @@ static void print_cluster(const json_t *view, FILE *to)
 
         begin(to, "info", "gauge", "The haven version, the cluster name and the node name, as labels.");
         fputs("haven_info", to);
-        label(to, "{", "version", text(view, "version"));
-        label(to, ",", "cluster", text(view, "cluster"));
-        label(to, ",", "node", text(view, "self"));
+        label(to, "{", "version", json_get_string(view, "version"));
+        label(to, ",", "cluster", json_get_string(view, "cluster"));
+        label(to, ",", "node", json_get_string(view, "self"));
         fputs("} 1\n", to);
         single(to, "quorum", "Whether this node is part of a quorum.",
                json_is_true(json_object_get(quorum, "held")));
-        single(to, "votes", "Number of votes that are currently available.", (double)number(quorum, "votes"));
+        single(to, "votes", "Number of votes that are currently available.",
+               (double)json_get_integer(quorum, "votes"));
         single(to, "votes_needed", "Number of votes required for a quorum.",
-               (double)number(quorum, "needed"));
+               (double)json_get_integer(quorum, "needed"));
         single(to, "heartbeat_seconds", "Heartbeat interval in effect.",
-               (double)number(json_object_get(view, "speed"), "heartbeat_us") / 1e6);
+               (double)json_get_integer(json_object_get(view, "speed"), "heartbeat_us") / 1e6);
         single(to, "dead_seconds", "Failure timeout in effect.",
-               (double)number(json_object_get(view, "speed"), "dead_us") / 1e6);
+               (double)json_get_integer(json_object_get(view, "speed"), "dead_us") / 1e6);
         single(to, "maintenance", "Whether maintenance mode is on.",
                json_is_true(json_object_get(json_object_get(view, "maintenance"), "on")));
         single(to, "alerts_waiting", "Number of alerts that have not been delivered yet.",
-               (double)number(json_object_get(view, "alerts"), "waiting"));
+               (double)json_get_integer(json_object_get(view, "alerts"), "waiting"));
 }
 
 static void print_problem(const json_t *problem, FILE *to)
@@ -95,7 +86,7 @@ static void print_problem(const json_t *problem, FILE *to)
 
         fputs("haven_problem", to);
         for (size_t i = 0; i < sizeof(labels) / sizeof(labels[0]); i++)
-                label(to, i == 0 ? "{" : ",", labels[i], text(problem, labels[i]));
+                label(to, i == 0 ? "{" : ",", labels[i], json_get_string(problem, labels[i]));
         fputs("} 1\n", to);
 }
 
@@ -104,14 +95,14 @@ static int count_problems(const json_t *problems, const char *severity)
         int count = 0;
 
         for (size_t i = 0; i < json_array_size(problems); i++)
-                count += strcmp(text(json_array_get(problems, i), "severity"), severity) == 0;
+                count += strcmp(json_get_string(json_array_get(problems, i), "severity"), severity) == 0;
         return count;
 }
 
 static void print_health(const json_t *view, FILE *to)
 {
         const json_t *problems = json_object_get(view, "problems");
-        const char *health = problems ? text(view, "health") : "unknown";
+        const char *health = problems ? json_get_string(view, "health") : "unknown";
 
         begin(to, "health", "gauge", "The health of the cluster, as 'haven health' reports it.");
         for (const char *const *s = health_states; *s; s++)
@@ -137,8 +128,8 @@ static void print_states(const json_t *list, const char *name, const char *what,
         json_array_foreach(list, i, one)
         {
                 for (const char *const *s = states; *s; s++)
-                        line(to, name, what, text(one, "name"), "state", *s,
-                             strcmp(text(one, "state"), *s) == 0);
+                        line(to, name, what, json_get_string(one, "name"), "state", *s,
+                             strcmp(json_get_string(one, "state"), *s) == 0);
         }
 }
 
@@ -161,15 +152,15 @@ static void for_inner(const json_t *outer, const char *key, void each(const json
 
 static void link_up(const json_t *node, const json_t *link, FILE *to)
 {
-        line(to, "link_up", "peer", text(node, "name"), "link", text(link, "name"),
-             strcmp(text(link, "state"), "up") == 0);
+        line(to, "link_up", "peer", json_get_string(node, "name"), "link", json_get_string(link, "name"),
+             strcmp(json_get_string(link, "state"), "up") == 0);
 }
 
 static void link_silent(const json_t *node, const json_t *link, FILE *to)
 {
-        if (number(link, "silent_us") >= 0)
-                line(to, "link_silent_seconds", "peer", text(node, "name"), "link", text(link, "name"),
-                     (double)number(link, "silent_us") / 1e6);
+        if (json_get_integer(link, "silent_us") >= 0)
+                line(to, "link_silent_seconds", "peer", json_get_string(node, "name"), "link",
+                     json_get_string(link, "name"), (double)json_get_integer(link, "silent_us") / 1e6);
 }
 
 static void print_links(const json_t *view, FILE *to)
@@ -184,23 +175,24 @@ static void print_links(const json_t *view, FILE *to)
  * counts. */
 static bool is_active(const json_t *view, const json_t *group)
 {
-        const char *self = text(view, "self");
+        const char *self = json_get_string(view, "self");
         const json_t *place;
         size_t i;
 
         json_array_foreach(json_object_get(group, "everywhere"), i, place)
         {
-                if (strcmp(text(place, "node"), self) == 0)
-                        return strcmp(text(place, "state"), "started") == 0;
+                if (strcmp(json_get_string(place, "node"), self) == 0)
+                        return strcmp(json_get_string(place, "state"), "started") == 0;
         }
-        return strcmp(text(group, "node"), self) == 0 && strcmp(text(group, "state"), "started") == 0;
+        return strcmp(json_get_string(group, "node"), self) == 0 &&
+               strcmp(json_get_string(group, "state"), "started") == 0;
 }
 
 static void check_up(const json_t *group, const json_t *check, FILE *to)
 {
-        if (strcmp(text(check, "state"), "unknown") != 0)
-                line(to, "check_up", "group", text(group, "name"), "check", text(check, "name"),
-                     strcmp(text(check, "state"), "up") == 0);
+        if (strcmp(json_get_string(check, "state"), "unknown") != 0)
+                line(to, "check_up", "group", json_get_string(group, "name"), "check",
+                     json_get_string(check, "name"), strcmp(json_get_string(check, "state"), "up") == 0);
 }
 
 static void print_groups(const json_t *view, FILE *to)
@@ -211,22 +203,23 @@ static void print_groups(const json_t *view, FILE *to)
         begin(to, "group_active", "gauge", "Whether the group runs on this node.");
         json_array_foreach(groups, i, group)
         {
-                line(to, "group_active", "group", text(group, "name"), NULL, NULL, is_active(view, group));
+                line(to, "group_active", "group", json_get_string(group, "name"), NULL, NULL,
+                     is_active(view, group));
         }
         begin(to, "group_everywhere", "gauge",
               "Whether the group is configured to run on all its nodes at once.");
         json_array_foreach(groups, i, group)
         {
-                line(to, "group_everywhere", "group", text(group, "name"), NULL, NULL,
+                line(to, "group_everywhere", "group", json_get_string(group, "name"), NULL, NULL,
                      json_object_get(group, "everywhere") != NULL);
         }
         begin(to, "group_started_timestamp_seconds", "gauge",
               "Unix time at which the group started on its current node.");
         json_array_foreach(groups, i, group)
         {
-                if (number(group, "since_us") > 0)
-                        line(to, "group_started_timestamp_seconds", "group", text(group, "name"), NULL, NULL,
-                             (double)number(group, "since_us") / 1e6);
+                if (json_get_integer(group, "since_us") > 0)
+                        line(to, "group_started_timestamp_seconds", "group", json_get_string(group, "name"),
+                             NULL, NULL, (double)json_get_integer(group, "since_us") / 1e6);
         }
         begin(to, "check_up", "gauge",
               "Whether the group's health check succeeds; absent while the result is unknown.");
@@ -239,9 +232,10 @@ static void takeover(const json_t *group, const char *reason, const char *part, 
         bool count = strcmp(part, "count") == 0;
 
         fprintf(to, "haven_takeover_seconds_%s", part);
-        label(to, "{", "group", text(group, "name"));
+        label(to, "{", "group", json_get_string(group, "name"));
         label(to, ",", "reason", reason);
-        fprintf(to, "} %.15g\n", count ? (double)number(t, "count") : (double)number(t, "total_us") / 1e6);
+        fprintf(to, "} %.15g\n",
+                count ? (double)json_get_integer(t, "count") : (double)json_get_integer(t, "total_us") / 1e6);
 }
 
 static void print_takeovers(const json_t *view, FILE *to)
@@ -275,33 +269,36 @@ static void print_failed(const json_t *view, FILE *to)
         {
                 json_array_foreach(json_object_get(view, "nodes"), k, node)
                 {
-                        const char *name = text(node, "name"), *at = strstr(text(group, "failed_on"), name);
+                        const char *name = json_get_string(node, "name"),
+                                   *at = strstr(json_get_string(group, "failed_on"), name);
                         size_t n = strlen(name);
-                        while (at &&
-                               ((at > text(group, "failed_on") && at[-1] != ' ') || (at[n] && at[n] != ' ')))
+                        while (at && ((at > json_get_string(group, "failed_on") && at[-1] != ' ') ||
+                                      (at[n] && at[n] != ' ')))
                                 at = strstr(at + 1, name);
-                        line(to, "group_failed", "group", text(group, "name"), "node", name, at != NULL);
+                        line(to, "group_failed", "group", json_get_string(group, "name"), "node", name,
+                             at != NULL);
                 }
         }
 }
 
 static void copy_counts(const json_t *group, const json_t *copy, FILE *to)
 {
-        line(to, "copy_counts", "group", text(group, "name"), "node", text(copy, "node"),
-             json_is_true(json_object_get(copy, "counts")));
+        line(to, "copy_counts", "group", json_get_string(group, "name"), "node",
+             json_get_string(copy, "node"), json_is_true(json_object_get(copy, "counts")));
 }
 
 static void copy_behind(const json_t *group, const json_t *copy, FILE *to)
 {
-        if (number(copy, "behind_seconds") >= 0)
-                line(to, "copy_behind_seconds", "group", text(group, "name"), "node", text(copy, "node"),
-                     (double)number(copy, "behind_seconds"));
+        if (json_get_integer(copy, "behind_seconds") >= 0)
+                line(to, "copy_behind_seconds", "group", json_get_string(group, "name"), "node",
+                     json_get_string(copy, "node"), (double)json_get_integer(copy, "behind_seconds"));
 }
 
 static void copy_delay(const json_t *group, const json_t *copy, FILE *to)
 {
-        line(to, "copy_delay_seconds", "group", text(group, "name"), "node", text(copy, "node"),
-             number(copy, "delay_us") > 0 ? (double)number(copy, "delay_us") / 1e6 : 0);
+        line(to, "copy_delay_seconds", "group", json_get_string(group, "name"), "node",
+             json_get_string(copy, "node"),
+             json_get_integer(copy, "delay_us") > 0 ? (double)json_get_integer(copy, "delay_us") / 1e6 : 0);
 }
 
 static void print_copies(const json_t *view, FILE *to)
@@ -325,25 +322,25 @@ static void print_rest(const json_t *view, FILE *to)
         json_array_foreach(json_object_get(view, "watches"), i, one)
         {
                 for (size_t s = 0; s < 3; s++)
-                        line(to, "watch_services", "watch", text(one, "name"), "state", states[s],
-                             (double)number(one, states[s]));
+                        line(to, "watch_services", "watch", json_get_string(one, "name"), "state", states[s],
+                             (double)json_get_integer(one, states[s]));
         }
         begin(to, "packets_refused_total", "counter", "Number of rejected heartbeat packets, by reason.");
         json_array_foreach(json_object_get(view, "refused"), i, one)
         {
-                line(to, "packets_refused_total", "reason", text(one, "reason"), NULL, NULL,
-                     (double)number(one, "count"));
+                line(to, "packets_refused_total", "reason", json_get_string(one, "reason"), NULL, NULL,
+                     (double)json_get_integer(one, "count"));
         }
 }
 
 static double virtual_up(const json_t *service)
 {
-        return strcmp(text(service, "state"), "up") == 0;
+        return strcmp(json_get_string(service, "state"), "up") == 0;
 }
 
 static double virtual_working(const json_t *service)
 {
-        return (double)number(service, "working");
+        return (double)json_get_integer(service, "working");
 }
 
 static double virtual_active(const json_t *service)
@@ -354,14 +351,14 @@ static double virtual_active(const json_t *service)
 
         json_array_foreach(json_object_get(service, "servers"), i, server)
         {
-                sum += number(server, "active");
+                sum += json_get_integer(server, "active");
         }
         return (double)sum;
 }
 
 static double virtual_total(const json_t *service)
 {
-        return (double)number(json_object_get(service, "traffic"), "connections");
+        return (double)json_get_integer(json_object_get(service, "traffic"), "connections");
 }
 
 static void print_directors(const json_t *directors, FILE *to)
@@ -387,8 +384,8 @@ static void print_directors(const json_t *directors, FILE *to)
                 {
                         json_array_foreach(json_object_get(director, "services"), k, service)
                         {
-                                line(to, rows[r].name, "group", text(director, "group"), "virtual",
-                                     text(service, "service"), rows[r].value(service));
+                                line(to, rows[r].name, "group", json_get_string(director, "group"), "virtual",
+                                     json_get_string(service, "service"), rows[r].value(service));
                         }
                 }
         }
@@ -396,7 +393,7 @@ static void print_directors(const json_t *directors, FILE *to)
 
 static bool has_state(const json_t *object, const char *state)
 {
-        return strcmp(text(object, "state"), state) == 0;
+        return strcmp(json_get_string(object, "state"), state) == 0;
 }
 
 /* Returns 1 if the real server is healthy, and 0 if it is down. This function and the other server_*()
@@ -428,7 +425,7 @@ static double server_drained(const json_t *server)
 
 static double optional_number(const json_t *object, const char *key)
 {
-        return json_object_get(object, key) ? (double)number(object, key) : -1;
+        return json_object_get(object, key) ? (double)json_get_integer(object, key) : -1;
 }
 
 static double server_weight(const json_t *server)
@@ -464,9 +461,9 @@ static void print_server_metric(const struct server_metric *m, const json_t *dir
                         if (value < 0)
                                 continue;
                         fprintf(to, "haven_%s", m->name);
-                        label(to, "{", "group", text(director, "group"));
-                        label(to, ",", "virtual", text(service, "service"));
-                        label(to, ",", "server", text(server, "address"));
+                        label(to, "{", "group", json_get_string(director, "group"));
+                        label(to, ",", "virtual", json_get_string(service, "service"));
+                        label(to, ",", "server", json_get_string(server, "address"));
                         fprintf(to, "} %.15g\n", value);
                 }
         }
@@ -498,8 +495,9 @@ static void print_servers(const json_t *directors, FILE *to)
 static void print_arbiter(const json_t *view, FILE *to)
 {
         const json_t *quorum = json_object_get(view, "quorum");
-        const char *type = text(quorum, "arbiter");
-        bool fails = text(quorum, "arbiter_code")[0], answered = number(quorum, "age_us") >= 0;
+        const char *type = json_get_string(quorum, "arbiter");
+        bool fails = json_get_string(quorum, "arbiter_code")[0],
+             answered = json_get_integer(quorum, "age_us") >= 0;
 
         if (strcmp(type, "witness") != 0 && strcmp(type, "disk") != 0 && strcmp(type, "etcd") != 0)
                 return;
@@ -509,7 +507,7 @@ static void print_arbiter(const json_t *view, FILE *to)
         begin(to, "arbiter_silent_seconds", "gauge", "Time since the last response of the arbiter.");
         if (answered)
                 line(to, "arbiter_silent_seconds", "type", type, NULL, NULL,
-                     (double)number(quorum, "age_us") / 1e6);
+                     (double)json_get_integer(quorum, "age_us") / 1e6);
 }
 
 static int count_words(const char *words)
@@ -532,23 +530,24 @@ static void print_locks(const json_t *view, FILE *to)
               "One series for each lock that is held, with the node of its holder.");
         json_array_foreach(locks, i, lock)
         {
-                if (text(lock, "node")[0])
-                        line(to, "lock_held", "lock", text(lock, "name"), "node", text(lock, "node"), 1);
+                if (json_get_string(lock, "node")[0])
+                        line(to, "lock_held", "lock", json_get_string(lock, "name"), "node",
+                             json_get_string(lock, "node"), 1);
         }
         begin(to, "lock_waiting_nodes", "gauge", "Number of nodes on which a program waits for the lock.");
         json_array_foreach(locks, i, lock)
         {
-                line(to, "lock_waiting_nodes", "lock", text(lock, "name"), NULL, NULL,
-                     count_words(text(lock, "waiting")));
+                line(to, "lock_waiting_nodes", "lock", json_get_string(lock, "name"), NULL, NULL,
+                     count_words(json_get_string(lock, "waiting")));
         }
 }
 
 static void watched_line(const char *name, const json_t *watched, bool value, FILE *to)
 {
         fprintf(to, "haven_%s", name);
-        label(to, "{", "watch", text(watched, "watch"));
-        label(to, ",", "service", text(watched, "service"));
-        label(to, ",", "host", text(watched, "host"));
+        label(to, "{", "watch", json_get_string(watched, "watch"));
+        label(to, ",", "service", json_get_string(watched, "service"));
+        label(to, ",", "host", json_get_string(watched, "host"));
         fprintf(to, "} %d\n", value);
 }
 
@@ -562,7 +561,7 @@ static void print_checks(const json_t *checks, FILE *to)
         json_array_foreach(json_object_get(checks, "own"), i, one)
         {
                 if (!has_state(one, "unknown"))
-                        line(to, "node_check_up", "check", text(one, "name"), NULL, NULL,
+                        line(to, "node_check_up", "check", json_get_string(one, "name"), NULL, NULL,
                              has_state(one, "up"));
         }
         begin(to, "watched_up", "gauge",
@@ -576,7 +575,7 @@ static void print_checks(const json_t *checks, FILE *to)
               "Whether alerts about the monitored service are suppressed.");
         json_array_foreach(json_object_get(checks, "watched"), i, one)
         {
-                watched_line("watched_suppressed", one, text(one, "quiet")[0], to);
+                watched_line("watched_suppressed", one, json_get_string(one, "quiet")[0], to);
         }
 }
 

@@ -1,5 +1,6 @@
 /* AWS: secondary private addresses, Elastic IPs, and routes in the route tables of a VPC. The holder of an
  * address is a network interface (ENI). */
+#include "base/json.h"
 #include "base/text.h"
 #include "cloud/helper/aws_api.h"
 
@@ -77,8 +78,8 @@ static bool private_read(struct job *j)
         if (!list)
                 return false;
         const json_t *interface = json_array_get(list, 0);
-        const char *holder = http_json_text(interface, "networkInterfaceId");
-        bool ok = job_is_address(j, http_json_text(interface, "privateIpAddress"))
+        const char *holder = json_get_string(interface, "networkInterfaceId");
+        bool ok = job_is_address(j, json_get_string(interface, "privateIpAddress"))
                           ? job_fail(j, CLOUD_REFUSED, "%s is the primary address of %s, and cannot be moved",
                                      j->ip, holder)
                   : strcmp(holder, j->memory->self) == 0 ? confirm_in_metadata(j)
@@ -125,10 +126,10 @@ static bool elastic_read(struct job *j)
         text_format(query, sizeof(query), "&PublicIp.1=%s", j->ip);
         json_t *list = find_self(j) ? describe(j, "DescribeAddresses", query, "addressesSet") : NULL;
         const json_t *address = json_array_get(list, 0);
-        bool ok =
-                list &&
-                job_keep_id(j, j->memory->object, http_json_text(address, "allocationId"), "allocation ID") &&
-                job_found_at(j, http_json_text(address, "networkInterfaceId"));
+        bool ok = list &&
+                  job_keep_id(j, j->memory->object, json_get_string(address, "allocationId"),
+                              "allocation ID") &&
+                  job_found_at(j, json_get_string(address, "networkInterfaceId"));
 
         json_decref(list);
         return ok;
@@ -139,10 +140,10 @@ static bool has_no_other_elastic_ip(struct job *j)
 {
         json_t *list = describe_self(j);
         const json_t *association = json_object_get(json_array_get(list, 0), "association");
-        const char *other = http_json_text(association, "publicIp");
+        const char *other = json_get_string(association, "publicIp");
         bool ok = list != NULL;
 
-        if (http_json_text(association, "allocationId")[0] && !job_is_address(j, other))
+        if (json_get_string(association, "allocationId")[0] && !job_is_address(j, other))
                 ok = job_fail(j, CLOUD_REFUSED, "%s already has the Elastic IP %s, and can have only one",
                               j->subject->device, other);
         json_decref(list);
@@ -187,8 +188,8 @@ static const json_t *find_route(const struct job *j, const json_t *tables, const
 
         for (size_t t = 0; (table = json_array_get(tables, t)); t++)
                 for (size_t r = 0; (route = json_array_get(json_object_get(table, "routeSet"), r)); r++)
-                        if (strcmp(http_json_text(table, "routeTableId"), id) == 0 &&
-                            ip_parse_prefix(http_json_text(route, name), &ip, &bits) == 0 &&
+                        if (strcmp(json_get_string(table, "routeTableId"), id) == 0 &&
+                            ip_parse_prefix(json_get_string(route, name), &ip, &bits) == 0 &&
                             ip_equal(&ip, &j->subject->ip) && bits == 8 * ip_size(&ip))
                                 return route;
         return NULL;
@@ -209,9 +210,9 @@ static bool get_targets(struct job *j, char target[static PROVIDER_TABLES_MAX][P
         bool ok = tables != NULL;
         for (uint32_t i = 0; ok && i < s->route_table_count; i++) {
                 const json_t *route = find_route(j, tables, s->route_table[i]);
-                bool active = strcmp(http_json_text(route, "state"), "active") == 0;
+                bool active = strcmp(json_get_string(route, "state"), "active") == 0;
                 text_copy(target[i], PROVIDER_ID_SIZE,
-                          active ? http_json_text(route, "networkInterfaceId") : "");
+                          active ? json_get_string(route, "networkInterfaceId") : "");
                 if (!route)
                         ok = job_fail(j, CLOUD_REFUSED,
                                       "the route table %s has no route for %s/%zu; create the route",
@@ -246,7 +247,7 @@ static bool replace_route(struct job *j, enum aws_mode mode, const char *table)
 static bool route_check(struct job *j)
 {
         json_t *list = describe_self(j);
-        bool ok = strcmp(http_json_text(json_array_get(list, 0), "sourceDestCheck"), "false") == 0;
+        bool ok = strcmp(json_get_string(json_array_get(list, 0), "sourceDestCheck"), "false") == 0;
 
         json_decref(list);
         if (!ok)

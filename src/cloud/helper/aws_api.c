@@ -1,6 +1,7 @@
 /* Obtains the credentials and the region for AWS, and makes signed calls to EC2. */
 #include "cloud/helper/aws_api.h"
 
+#include "base/json.h"
 #include "base/redact.h"
 #include "base/text.h"
 #include "cloud/helper/xml.h"
@@ -71,9 +72,9 @@ static bool get_role_key(struct job *j)
         if (!get_metadata(j, path, "the credentials of the IAM role", text, sizeof(text)))
                 return false;
         json_t *json = json_loads(text, 0, NULL);
-        text_copy(aws.key_id, sizeof(aws.key_id), http_json_text(json, "AccessKeyId"));
-        text_copy(aws.key, sizeof(aws.key), http_json_text(json, "SecretAccessKey"));
-        text_copy(aws.session, sizeof(aws.session), http_json_text(json, "Token"));
+        text_copy(aws.key_id, sizeof(aws.key_id), json_get_string(json, "AccessKeyId"));
+        text_copy(aws.key, sizeof(aws.key), json_get_string(json, "SecretAccessKey"));
+        text_copy(aws.session, sizeof(aws.session), json_get_string(json, "Token"));
         json_decref(json);
         if (!aws.key_id[0] || !aws.key[0])
                 return job_fail(j, CLOUD_REFUSED,
@@ -112,13 +113,13 @@ static json_t *evaluate(struct job *j, enum aws_mode mode, const char *action,
 {
         json_t *xml = xml_parse(response->body, response->size);
         const json_t *error = json_object_get(json_object_get(xml, "Errors"), "Error");
-        const char *code = http_json_text(error, "Code");
+        const char *code = json_get_string(error, "Code");
 
         if (mode == AWS_DRY_RUN ? strcmp(code, "DryRunOperation") == 0
-                                : response->status == 200 && http_json_text(xml, "requestId")[0])
+                                : response->status == 200 && json_get_string(xml, "requestId")[0])
                 return xml;
         job_fail(j, classify(response->status, code), "AWS answered %s with status %ld: %s: %s", action,
-                 response->status, code[0] ? code : "invalid response", http_json_text(error, "Message"));
+                 response->status, code[0] ? code : "invalid response", json_get_string(error, "Message"));
         json_decref(xml);
         return NULL;
 }

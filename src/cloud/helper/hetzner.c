@@ -2,6 +2,7 @@
  *
  * Each change is an action that runs in the background. An alias IP moves in two steps, because it must be
  * removed from its server before another one can get it. */
+#include "base/json.h"
 #include "base/secret.h"
 #include "base/text.h"
 #include "cloud/helper/http.h"
@@ -41,13 +42,13 @@ static json_t *call(struct job *j, const char *method, const char *path, json_t 
         if (result == CLOUD_OK && json_is_object(json))
                 return json;
         const json_t *error = json_object_get(json, "error");
-        const char *code = http_json_text(error, "code");
+        const char *code = json_get_string(error, "code");
         /* The previous server might still have an alias IP, although a read has said otherwise. */
         if (result == CLOUD_OK || strcmp(code, "ip_not_available") == 0)
                 result = CLOUD_FAILED;
         job_fail(j, result, "Hetzner Cloud answered %s %s with status %ld: %s: %s", method ? method : "GET",
                  path, response.status, code[0] ? code : "invalid response",
-                 http_json_text(error, "message"));
+                 json_get_string(error, "message"));
         json_decref(json);
         return NULL;
 }
@@ -92,12 +93,12 @@ static bool follow_action(struct job *j, json_t *json)
         const json_t *action = json_object_get(json, "action"), *error = json_object_get(action, "error");
         bool ok = json != NULL;
 
-        if (strcmp(http_json_text(action, "status"), "error") == 0)
+        if (strcmp(json_get_string(action, "status"), "error") == 0)
                 ok = job_fail(j, CLOUD_FAILED, "the action %s failed at Hetzner Cloud: %s: %s",
-                              http_json_text(action, "command"), http_json_text(error, "code"),
-                              http_json_text(error, "message"));
+                              json_get_string(action, "command"), json_get_string(error, "code"),
+                              json_get_string(error, "message"));
         j->memory->action[0] = '\0';
-        if (strcmp(http_json_text(action, "status"), "running") == 0)
+        if (strcmp(json_get_string(action, "status"), "running") == 0)
                 id_of(action, "id", j->memory->action);
         json_decref(json);
         return ok;
@@ -161,7 +162,7 @@ static bool is_floating_ip(struct job *j, const json_t *entry)
         struct ip ip;
         uint8_t bits;
 
-        return ip_parse_prefix(http_json_text(entry, "ip"), &ip, &bits) == 0 &&
+        return ip_parse_prefix(json_get_string(entry, "ip"), &ip, &bits) == 0 &&
                ip_same_network(&ip, &j->subject->ip, bits);
 }
 
@@ -265,7 +266,7 @@ static json_t *get_own_server(struct job *j)
         json_t *json = call(j, NULL, path, NULL), *server = json_incref(json_object_get(json, "server"));
         json_decref(json);
         for (size_t i = 0; (attachment = json_array_get(json_object_get(server, "private_net"), i)); i++)
-                if (strcasecmp(http_json_text(attachment, "mac_address"), mac) == 0 &&
+                if (strcasecmp(json_get_string(attachment, "mac_address"), mac) == 0 &&
                     id_of(attachment, "network", j->memory->network)[0])
                         return server;
         job_fail(j, server ? CLOUD_REFUSED : CLOUD_FAILED,
@@ -309,7 +310,7 @@ static bool is_in_subnet(const struct job *j, const json_t *network)
         uint8_t bits;
 
         for (size_t i = 0; (subnet = json_array_get(json_object_get(network, "subnets"), i)); i++)
-                if (ip_parse_prefix(http_json_text(subnet, "ip_range"), &ip, &bits) == 0 &&
+                if (ip_parse_prefix(json_get_string(subnet, "ip_range"), &ip, &bits) == 0 &&
                     ip_same_network(&ip, &j->subject->ip, bits))
                         return true;
         return false;

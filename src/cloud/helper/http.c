@@ -205,10 +205,3 @@ bool http_call_json(struct job *j, struct http_request *request, json_t *body,
                 *ret_json = json_loadb(ret_response->body, ret_response->size, 0, NULL);
         return ok;
 }
-
-const char *http_json_text(const json_t *object, const char *name)
-{
-        const char *text = json_string_value(json_object_get(object, name));
-
-        return text ? text : "";
-}

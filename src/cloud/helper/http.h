@@ -43,5 +43,3 @@ bool http_metadata(struct job *j, struct http_request *request, const char *what
  * response, or to NULL if the response is not JSON. */
 bool http_call_json(struct job *j, struct http_request *request, json_t *body,
                     struct http_response *ret_response, json_t **ret_json);
-/* Returns the member `name` of `object` if it is a string, and otherwise "". */
-const char *http_json_text(const json_t *object, const char *name);

@@ -1,5 +1,6 @@
 /* OpenStack: floating IPs of the network service (Neutron), with a token that the identity service (Keystone)
  * issues for an application credential. The holder of an address is a port. */
+#include "base/json.h"
 #include "base/redact.h"
 #include "base/text.h"
 #include "cloud/helper/http.h"
@@ -18,7 +19,7 @@ static json_t *evaluate(struct job *j, const char *what, long status, json_t *js
         enum cloud_result result = http_classify(status);
         const json_t *error =
                 json_object_get(json, json_object_get(json, "error") ? "error" : "NeutronError");
-        const char *message = http_json_text(error, "message");
+        const char *message = json_get_string(error, "message");
 
         if (result == CLOUD_OK && json_is_object(json))
                 return json;
@@ -47,10 +48,10 @@ static bool find_network_service(struct job *j, const json_t *catalog)
 
         for (size_t s = 0; (service = json_array_get(catalog, s)); s++)
                 for (size_t e = 0; (endpoint = json_array_get(json_object_get(service, "endpoints"), e)); e++)
-                        if (strcmp(http_json_text(service, "type"), "network") == 0 &&
-                            strcmp(http_json_text(endpoint, "interface"), "public") == 0 &&
-                            (!region[0] || strcmp(http_json_text(endpoint, "region_id"), region) == 0)) {
-                                url = http_json_text(endpoint, "url");
+                        if (strcmp(json_get_string(service, "type"), "network") == 0 &&
+                            strcmp(json_get_string(endpoint, "interface"), "public") == 0 &&
+                            (!region[0] || strcmp(json_get_string(endpoint, "region_id"), region) == 0)) {
+                                url = json_get_string(endpoint, "url");
                                 count++;
                         }
         if (!url || (count > 1 && !region[0]))
@@ -72,7 +73,7 @@ static bool find_network_service(struct job *j, const json_t *catalog)
 static bool has_only_reader_role(const json_t *roles)
 {
         return json_array_size(roles) == 1 &&
-               strcmp(http_json_text(json_array_get(roles, 0), "name"), "reader") == 0;
+               strcmp(json_get_string(json_array_get(roles, 0), "name"), "reader") == 0;
 }
 
 static bool log_in(struct job *j)
@@ -152,8 +153,8 @@ static const char *first_ipv4(const json_t *port)
         struct ip ip;
 
         for (size_t i = 0; (fixed = json_array_get(json_object_get(port, "fixed_ips"), i)); i++)
-                if (ip_parse(http_json_text(fixed, "ip_address"), &ip) == 0 && ip.family == AF_INET)
-                        return http_json_text(fixed, "ip_address");
+                if (ip_parse(json_get_string(fixed, "ip_address"), &ip) == 0 && ip.family == AF_INET)
+                        return json_get_string(fixed, "ip_address");
         return NULL;
 }
 
@@ -169,7 +170,7 @@ static bool find_self(struct job *j)
         const char *fixed = first_ipv4(port);
         bool ok =
                 fixed ? job_keep_id(j, j->memory->network, fixed, "address") &&
-                                job_keep_id(j, j->memory->self, http_json_text(port, "id"), "port ID")
+                                job_keep_id(j, j->memory->self, json_get_string(port, "id"), "port ID")
                       : job_fail(j, CLOUD_REFUSED,
                                  "the project does not have exactly one IPv4 port with the MAC address of %s",
                                  j->subject->device);
@@ -181,13 +182,13 @@ static bool floating_read(struct job *j)
 {
         json_t *entries = find_self(j) ? list(j, "floatingips", "floating_ip_address", j->ip) : NULL;
         const json_t *entry = json_array_get(entries, 0);
-        bool ok = job_is_address(j, http_json_text(entry, "floating_ip_address"))
-                          ? job_keep_id(j, j->memory->object, http_json_text(entry, "id"), "floating IP") &&
-                                    job_found_at(j, http_json_text(entry, "port_id"))
+        bool ok = job_is_address(j, json_get_string(entry, "floating_ip_address"))
+                          ? job_keep_id(j, j->memory->object, json_get_string(entry, "id"), "floating IP") &&
+                                    job_found_at(j, json_get_string(entry, "port_id"))
                           : job_fail(j, CLOUD_REFUSED, "%s is not a floating IP of the OpenStack project",
                                      j->ip);
 
-        if (j->reply.place == CLOUD_HERE && strcmp(http_json_text(entry, "status"), "ACTIVE") != 0)
+        if (j->reply.place == CLOUD_HERE && strcmp(json_get_string(entry, "status"), "ACTIVE") != 0)
                 job_found(j, CLOUD_MOVING, "");
         json_decref(entries);
         return ok;
@@ -199,10 +200,10 @@ static bool floating_check(struct job *j)
         json_t *entries = list(j, "floatingips", "port_id", j->memory->self), *entry;
 
         for (size_t i = 0; (entry = json_array_get(entries, i)); i++)
-                if (strcmp(http_json_text(entry, "fixed_ip_address"), j->memory->network) == 0 &&
-                    !job_is_address(j, http_json_text(entry, "floating_ip_address")))
+                if (strcmp(json_get_string(entry, "fixed_ip_address"), j->memory->network) == 0 &&
+                    !job_is_address(j, json_get_string(entry, "floating_ip_address")))
                         job_fail(j, CLOUD_REFUSED, "%s already has the floating IP %s, and can have only one",
-                                 j->subject->device, http_json_text(entry, "floating_ip_address"));
+                                 j->subject->device, json_get_string(entry, "floating_ip_address"));
         json_decref(entries);
         if (session.is_read_only)
                 job_fail(j, CLOUD_REFUSED,

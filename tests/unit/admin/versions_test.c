@@ -2,6 +2,7 @@
 #include "admin/mask.h"
 #include "admin/snapshot.h"
 #include "admin/version.h"
+#include "base/json.h"
 #include "base/text.h"
 
 #include <ftw.h>
@@ -97,7 +98,7 @@ static void test_only_committed_versions_count_and_old_ones_are_dropped(void **s
         json_t *history = store_history(&options), *current = store_current(&options);
         assert_true(json_equal(current, sample));
         assert_int_equal(json_array_size(history), VERSIONS_KEPT);
-        assert_int_equal(member_number(json_array_get(history, 0), "number"), 3);
+        assert_int_equal(json_get_integer(json_array_get(history, 0), "number"), 3);
         assert_int_equal(version_order(json_array_get(history, VERSIONS_KEPT - 1), sample), 0);
         assert_null(store_snapshot(&options, 1));
         json_decref(history);

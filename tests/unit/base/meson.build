@@ -7,3 +7,4 @@ test('base-redact', executable('test-base-redact', 'redact_test.c', dependencies
 test('base-boot-id', executable('test-base-boot-id', 'boot_id_test.c', dependencies: [base, cmocka]))
 test('base-clock', executable('test-base-clock', 'clock_test.c', dependencies: [base, cmocka]))
 test('base-io', executable('test-base-io', 'io_test.c', dependencies: [base, cmocka]))
+test('base-json', executable('test-base-json', 'json_test.c', dependencies: [base, jansson, cmocka]))
