@@ -7,18 +7,20 @@
 #include "child/run.h"
 #include "config/tree.h"
 #include "main/alive.h"
+#include "main/connection.h"
 
 #include <assert.h>
 #include <errno.h>
 #include <sodium.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/time.h>
 #include <unistd.h>
 
 #define BASE64     sodium_base64_VARIANT_ORIGINAL
 #define OUTPUT_MAX (8 << 20)
 #define WORDS_MAX  8
+
+#define RESPONSE_TIMEOUT_S 120
 
 bool admin_fail(char why[static WHY_SIZE], const char *format, ...)
 {
@@ -75,25 +77,6 @@ void print_json(const json_t *result)
         putchar('\n');
 }
 
-/* Sends one request line, and returns the parsed response or NULL. Closes `fd`. */
-static json_t *exchange(int fd, const json_t *request)
-{
-        const struct timeval timeout = {.tv_sec = 120};
-        char *line = json_dumps(request, JSON_COMPACT), *response = NULL;
-        FILE *from = fdopen(fd, "r");
-        json_t *result = NULL;
-        size_t size = 0;
-
-        assert(line && from);
-        setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof(timeout));
-        if (dprintf(fd, "%s\n", line) > 0 && getline(&response, &size, from) > 0)
-                result = json_loads(response, 0, NULL);
-        free(line);
-        free(response);
-        fclose(from);
-        return result;
-}
-
 /* Returns whether havend does not know the command. Releases from before `haven apply` send no error codes,
  * so the message is checked too. */
 static bool is_unknown_command(const json_t *response)
@@ -107,15 +90,14 @@ static bool is_unknown_command(const json_t *response)
 json_t *havend_ask(const char *run_dir, json_t *request, char why[static WHY_SIZE])
 {
         char path[PATH_SIZE];
-        int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-        int error = fd == -1 ? errno : -path_join(run_dir, PATH_SOCKET, path);
+        struct connection c = {.fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0)};
+        int error = c.fd == -1 ? errno : -path_join(run_dir, PATH_SOCKET, path);
 
         if (!error)
-                error = havend_connect(fd, path, span_s(10));
-        json_t *response = error ? NULL : exchange(fd, request);
+                error = havend_connect(c.fd, path, span_s(10));
+        json_t *response = error ? NULL : connection_request(&c, json_incref(request), RESPONSE_TIMEOUT_S);
         json_decref(request);
-        if (error && fd != -1)
-                close(fd);
+        connection_close(&c);
         if (json_get_bool(response, "ok"))
                 return response;
         if (error)

@@ -21,16 +21,11 @@
 static json_int_t core_number(const char *socket, json_int_t *ret_boot)
 {
         struct connection c;
-        json_t *answer = NULL;
         json_int_t core = -1;
-        bool bad = false;
 
         if (connection_open(&c, socket, true) != CLI_DONE)
                 return -1;
-        connection_set_patience(&c, PATIENCE_LOOK_S);
-        int error = connection_send(&c, json_pack("{s:s}", "command", "status"));
-        while (!error && !(answer = connection_next(&c, &bad)) && !bad)
-                error = connection_fill(&c);
+        json_t *answer = connection_request(&c, json_pack("{s:s}", "command", "status"), PATIENCE_LOOK_S);
         connection_close(&c);
         json_t *node, *nodes = json_object_get(json_object_get(answer, "view"), "nodes");
         size_t i;

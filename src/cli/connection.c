@@ -8,13 +8,11 @@
 #include "main/alive.h"
 #include "main/paths.h"
 
-#include <assert.h>
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
-#include <sys/time.h>
 #include <sys/un.h>
 #include <unistd.h>
 
@@ -22,11 +20,7 @@
 #define NEXT_CORE span_s(2)
 /* How long connection_again() keeps trying before it concludes that havend has exited rather than
  * restarted. */
-#define FOLLOWED_WITHIN  span_s(5)
-#define INPUT_ROOM_FIRST 65536
-/* Maximum size of the input buffer, and thus of a response line. The largest possible status is several times
- * smaller. */
-#define INPUT_ROOM_MAX (16 * 1024 * 1024)
+#define FOLLOWED_WITHIN span_s(5)
 
 /* Builds the path of the file `name` in the same directory as `path`. Returns false if the result is too
  * long. */
@@ -112,14 +106,6 @@ enum cli_status connection_open(struct connection *c, const char *path, bool qui
         return quiet ? CLI_NO_DAEMON : say_no_daemon(path, error);
 }
 
-void connection_close(struct connection *c)
-{
-        if (c->fd != -1)
-                close(c->fd);
-        free(c->input);
-        *c = (struct connection){.fd = -1};
-}
-
 enum cli_status connection_again(struct connection *c, const char *path)
 {
         instant until = instant_add(instant_now(), FOLLOWED_WITHIN);
@@ -134,66 +120,6 @@ enum cli_status connection_again(struct connection *c, const char *path)
         } while (instant_before(instant_now(), until));
         fprintf(stderr, "haven: havend has exited; see 'systemctl status havend'\n");
         return CLI_NO_DAEMON;
-}
-
-void connection_set_patience(struct connection *c, int seconds)
-{
-        struct timeval tv = {.tv_sec = seconds};
-
-        int r = setsockopt(c->fd, SOL_SOCKET, SO_RCVTIMEO, &tv, sizeof(tv));
-        assert(r == 0);
-}
-
-int connection_send(struct connection *c, json_t *request)
-{
-        char *text = json_dumps(request, JSON_COMPACT);
-        int error = 0;
-
-        assert(text);
-        json_decref(request);
-        size_t n = strlen(text);
-        text[n++] = '\n'; /* The newline replaces the terminating NUL, because the text is sent by length. */
-        for (size_t done = 0; done < n && !error;) {
-                ssize_t r = send(c->fd, text + done, n - done, MSG_NOSIGNAL);
-                if (r == -1)
-                        error = -errno;
-                else
-                        done += (size_t)r;
-        }
-        free(text);
-        return error;
-}
-
-int connection_fill(struct connection *c)
-{
-        if (c->used == c->room) {
-                if (c->room == INPUT_ROOM_MAX)
-                        return -EMSGSIZE;
-                c->room = c->room ? c->room * 2 : INPUT_ROOM_FIRST;
-                c->input = realloc(c->input, c->room);
-                assert(c->input);
-        }
-        ssize_t r = recv(c->fd, c->input + c->used, c->room - c->used, 0);
-        if (r == -1)
-                return -errno;
-        c->used += (size_t)r;
-        return r == 0 ? -ENODATA : 0;
-}
-
-json_t *connection_next(struct connection *c, bool *ret_bad)
-{
-        const char *newline = c->used ? memchr(c->input, '\n', c->used) : NULL;
-        json_t *json;
-
-        *ret_bad = false;
-        if (!newline)
-                return NULL;
-        size_t n = (size_t)(newline - c->input);
-        json = json_loadb(c->input, n, 0, NULL);
-        c->used -= n + 1;
-        memmove(c->input, c->input + n + 1, c->used);
-        *ret_bad = !json;
-        return json;
 }
 
 enum cli_status say_lost(int error, int patience_s)
@@ -217,15 +143,10 @@ enum cli_status say_lost(int error, int patience_s)
 json_t *ask_quietly(const char *socket, const char *command)
 {
         struct connection c;
-        json_t *answer = NULL;
-        bool bad = false;
 
         if (connection_open(&c, socket, true) != CLI_DONE)
                 return NULL;
-        connection_set_patience(&c, PATIENCE_QUIET_S);
-        int error = connection_send(&c, json_pack("{s:s}", "command", command));
-        while (!error && !bad && !(answer = connection_next(&c, &bad)))
-                error = connection_fill(&c);
+        json_t *answer = connection_request(&c, json_pack("{s:s}", "command", command), PATIENCE_QUIET_S);
         connection_close(&c);
         return answer;
 }
@@ -279,7 +200,6 @@ enum cli_status ask(const char *socket, json_t *request, int patience_s, json_t 
 {
         struct connection c;
         json_t *answer = NULL;
-        bool bad = false;
 
         *ret_answer = NULL;
         if (!request)
@@ -293,16 +213,16 @@ enum cli_status ask(const char *socket, json_t *request, int patience_s, json_t 
         connection_set_patience(&c, patience_s);
         bool query = is_query(request);
         int error = connection_send(&c, request);
-        while ((!error || error == -EPIPE) && !(answer = connection_next(&c, &bad)) && !bad)
+        if (!error || error == -EPIPE)
                 /* Read even after EPIPE, because havend may have sent its reason for closing. */
-                error = connection_fill(&c);
+                error = connection_receive(&c, &answer);
         connection_close(&c);
         /* Record for the --json result that the command may have changed something, unless havend has refused
          * it or has said that nothing changed. Even a command that got no response may have taken effect. */
         if (!query && !json_is_false(json_object_get(answer, "ok")) &&
             !json_is_false(json_object_get(answer, "changed")))
                 result_changed();
-        if (bad)
+        if (error == -EBADMSG)
                 return cli_fail(
                         "invalid response on %s; check that this path is the control socket of havend",
                         socket);

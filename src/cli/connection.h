@@ -1,33 +1,12 @@
-/* The connection from `haven` to havend's control socket: a blocking socket that carries JSON lines in both
- * directions. */
+/* Connects `haven` to havend's control socket, and turns failures into messages and exit statuses. */
 #pragma once
 
 #include "cli/cli.h"
-
-struct connection {
-        int fd; /* -1 if not connected */
-        char *input;
-        size_t used;
-        size_t room;
-};
+#include "main/connection.h"
 
 /* Connects to havend, and returns CLI_DONE. On failure, returns the exit status and, unless `quiet` is set,
  * prints the reason on stderr. */
 enum cli_status connection_open(struct connection *c, const char *socket, bool quiet);
-void connection_close(struct connection *c);
-
-/* Sends a request, and consumes the reference. Returns 0 or a negative errno. */
-int connection_send(struct connection *c, json_t *request);
-
-/* Waits for data, and appends it to the input buffer. Returns 0, -ENODATA if havend has closed the
- * connection, -EAGAIN if the timeout from connection_set_patience() has expired, or another negative
- * errno. */
-int connection_fill(struct connection *c);
-/* Returns the next complete line of the buffer as a new reference, or NULL if there is none yet. If the line
- * is not valid JSON, returns NULL and sets *ret_bad. */
-json_t *connection_next(struct connection *c, bool *ret_bad);
-/* Sets the timeout of connection_fill(). 0 means no timeout. */
-void connection_set_patience(struct connection *c, int seconds);
 
 /* Reconnects after havend has closed the connection, waiting a few seconds for a new haven-core. Intended for
  * commands that follow a stream of updates. On failure, prints a message on stderr and returns

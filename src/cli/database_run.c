@@ -84,7 +84,6 @@ json_t *database_exchange(struct database_run *run, json_t *request)
 {
         struct connection c;
         json_t *answer = NULL;
-        bool bad = false;
         enum cli_status status = connection_open(&c, run->arguments->socket, false);
 
         if (status != CLI_DONE) {
@@ -94,11 +93,11 @@ json_t *database_exchange(struct database_run *run, json_t *request)
         }
         connection_set_patience(&c, PATIENCE_ORDER_S);
         int error = connection_send(&c, request);
-        while ((!error || error == -EPIPE) && !(answer = connection_next(&c, &bad)) && !bad)
-                error = connection_fill(&c);
+        if (!error || error == -EPIPE)
+                error = connection_receive(&c, &answer);
         connection_close(&c);
         if (!answer)
-                run->status = say_lost(bad ? -EBADMSG : error, PATIENCE_ORDER_S);
+                run->status = say_lost(error, PATIENCE_ORDER_S);
         return answer;
 }
 

@@ -82,15 +82,10 @@ void run_confine_prepare(struct run_child *c, const char *directory, const char 
 static json_t *request_cgroup(const char *socket, const char *name)
 {
         struct connection c;
-        json_t *answer = NULL;
-        bool bad = false;
 
         if (connection_open(&c, socket, true) != CLI_DONE)
                 return NULL;
-        connection_set_patience(&c, ANSWER_TIMEOUT_S);
-        int error = connection_send(&c, json_pack("{s:s}", "confine", name));
-        while (!error && !bad && !(answer = connection_next(&c, &bad)))
-                error = connection_fill(&c);
+        json_t *answer = connection_request(&c, json_pack("{s:s}", "confine", name), ANSWER_TIMEOUT_S);
         connection_close(&c);
         const char *code = json_string_value(json_object_get(answer, "code"));
         if (code && strcmp(code, "busy") == 0) {

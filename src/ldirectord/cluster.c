@@ -5,6 +5,7 @@
 #include "base/json.h"
 #include "base/text.h"
 #include "main/alive.h"
+#include "main/connection.h"
 #include "main/paths.h"
 
 #include <errno.h>
@@ -13,7 +14,6 @@
 #include <string.h>
 #include <sys/socket.h>
 #include <sys/time.h>
-#include <unistd.h>
 
 #define PATIENCE_S 15
 
@@ -33,28 +33,23 @@ static bool find_havend(int fd)
         return !error || error == EAGAIN || havend_lives(havend_socket());
 }
 
-/* Sends a one-line JSON request to havend, and returns the reply, which the caller releases. Returns NULL if
- * there is no reply. `ret_runs` is set to whether havend is running. */
-static json_t *ask_havend(const char *question, bool *ret_runs)
+/* Sends a command to havend, and returns the reply, which the caller releases. Returns NULL if there is no
+ * reply. `ret_runs` is set to whether havend is running. */
+static json_t *ask_havend(const char *command, bool *ret_runs)
 {
         struct timeval patience = {.tv_sec = PATIENCE_S};
+        struct connection c = {.fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0)};
         json_t *answer = NULL;
 
         *ret_runs = false;
-        int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
-        if (fd == -1)
+        if (c.fd == -1)
                 return NULL;
-        setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof(patience));
-        setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof(patience));
-        FILE *stream = fdopen(fd, "r+");
-        if (!stream) {
-                close(fd);
-                return NULL;
-        }
-        *ret_runs = find_havend(fd);
-        if (*ret_runs && send(fd, question, strlen(question), MSG_NOSIGNAL) == (ssize_t)strlen(question))
-                answer = json_loadf(stream, JSON_DISABLE_EOF_CHECK, NULL);
-        fclose(stream);
+        /* The send timeout also limits connect(). */
+        setsockopt(c.fd, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof(patience));
+        *ret_runs = find_havend(c.fd);
+        if (*ret_runs)
+                answer = connection_request(&c, json_pack("{s:s}", "command", command), PATIENCE_S);
+        connection_close(&c);
         return answer;
 }
 
@@ -83,7 +78,7 @@ bool cluster_is_there(void)
 enum cluster_answer cluster_ask(const char *config, char who[static 128])
 {
         bool runs;
-        json_t *answer = ask_havend("{\"command\":\"lvs\"}\n", &runs), *director;
+        json_t *answer = ask_havend("lvs", &runs), *director;
         const json_t *lvs = json_object_get(answer, "lvs");
         enum cluster_answer found = runs && !lvs ? CLUSTER_SILENT : CLUSTER_NONE;
         size_t i;
@@ -93,9 +88,9 @@ enum cluster_answer cluster_ask(const char *config, char who[static 128])
         {
                 if (found != CLUSTER_NONE || !follows(director, config))
                         continue;
-                found = strcmp(json_get_string(director, "state"), "active") == 0  ? CLUSTER_ACTIVE
-                        : json_is_true(json_object_get(director, "ready")) ? CLUSTER_STANDBY
-                                                                           : CLUSTER_RESTS;
+                found = strcmp(json_get_string(director, "state"), "active") == 0 ? CLUSTER_ACTIVE
+                        : json_is_true(json_object_get(director, "ready"))        ? CLUSTER_STANDBY
+                                                                                  : CLUSTER_RESTS;
                 snprintf(who, 128, "director %s of group %s", json_get_string(director, "name"),
                          json_get_string(director, "group"));
         }

@@ -2,9 +2,9 @@
 main_args = release
 
 # What the core and the tools share with the supervisor; each takes from the archive only what it calls.
-main_lib = static_library('main', 'alive.c', 'boot.c', 'inherit.c', 'ledger.c', 'options.c', 'paths.c', 'state.c',
+main_lib = static_library('main', 'alive.c', 'boot.c', 'connection.c', 'inherit.c', 'ledger.c', 'options.c', 'paths.c', 'state.c',
                           include_directories: inc, c_args: [main_args, '-DHAVEN_LIBEXECDIR="@0@"'.format(libexecdir)],
-                          dependencies: [base, cluster, sodium])
+                          dependencies: [base, base_headers, cluster, sodium])
 main_dep = declare_dependency(link_with: main_lib, include_directories: inc,
                               dependencies: [base, cluster, sodium])
 cgroup_lib = static_library('supervisor_cgroup', '../supervisor/cgroup.c', include_directories: inc,

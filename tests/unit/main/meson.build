@@ -19,3 +19,4 @@ foreach helper : helpers
 endforeach
 test('main-helper', pytest, args: ['-q', '-p', 'no:cacheprovider', files('helper_test.py')], depends: helpers, timeout: 60,
      env: {'HAVEN_HELPERS': ':'.join(helper_paths), 'HAVEN_VERSION': meson.project_version()})
+test('main-connection', executable('test-main-connection', 'connection_test.c', dependencies: [main_dep, jansson, cmocka]))
