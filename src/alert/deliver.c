@@ -3,6 +3,8 @@
 #include "alert/deliver.h"
 
 #include "alert/chat.h"
+#include "base/handle.h"
+#include "base/io.h"
 #include "base/redact.h"
 #include "base/text.h"
 #include "child/environment.h"
@@ -30,8 +32,8 @@
 struct delivery {
         char *program; /* The user's alert program, or NULL for haven-alert. */
         struct child *child;
-        uv_timer_t *timer; /* Freed after libuv has closed the handle. */
-        int output;        /* Read end of the child's output pipe, or -1 if there is none. */
+        struct loop_timer *timer;
+        int output; /* Read end of the child's output pipe, or -1 if there is none. */
         bool cut;
         /* The child was killed because it exceeded the timeout. */
         delivery_done_fn *on_done;
@@ -99,17 +101,7 @@ static int make_input(const char *text, size_t n)
 
         if (fd == -1)
                 return -errno;
-        for (size_t done = 0; done < n;) {
-                ssize_t written = write(fd, text + done, n - done);
-
-                if (written == -1) {
-                        r = -errno;
-                        close(fd);
-                        return r;
-                }
-                done += (size_t)written;
-        }
-        if (lseek(fd, 0, SEEK_SET) == -1) {
+        if (io_write_all(fd, text, n) < 0 || lseek(fd, 0, SEEK_SET) == -1) {
                 r = -errno;
                 close(fd);
                 return r;
@@ -335,17 +327,12 @@ static int make_call(const struct delivery_setup *s, struct call *c, char **ret_
         return -EINVAL;
 }
 
-static void on_timer_closed(uv_handle_t *handle)
-{
-        free(handle);
-}
-
 static void delivery_free(struct delivery *d)
 {
         if (d->output != -1)
                 close(d->output);
         free(d->program);
-        uv_close((uv_handle_t *)d->timer, on_timer_closed);
+        loop_timer_free(d->timer);
         free(d);
 }
 
@@ -413,9 +400,9 @@ static void on_child_exit(void *user, int status)
         on_done(to, end, why, end == DELIVERY_TOLD ? left : "");
 }
 
-static void on_too_long(uv_timer_t *timer)
+static void on_too_long(void *user)
 {
-        struct delivery *d = timer->data;
+        struct delivery *d = user;
 
         d->cut = true;
         child_signal(d->child, SIGKILL);
@@ -442,7 +429,7 @@ static int start(const struct delivery_setup *s, struct call *c, struct delivery
                 return r;
         if (is_probe(s) || deliver_gathers(s->alert->kind))
                 patience = span_add(patience, GRACE);
-        uv_timer_start(d->timer, on_too_long, (uint64_t)span_to_ms(patience), 0);
+        loop_timer_start(d->timer, patience, SPAN_ZERO);
         return 0;
 }
 
@@ -455,7 +442,7 @@ int deliver(const struct delivery_setup *s, struct delivery **ret_delivery)
 
         assert(s->count <= deliver_most(s->alert));
         if (c != NULL && d != NULL)
-                d->timer = calloc(1, sizeof(*d->timer));
+                d->timer = loop_timer_new(s->loop, on_too_long, d);
         if (d == NULL || d->timer == NULL || c == NULL) {
                 free(c);
                 free(d);
@@ -465,8 +452,6 @@ int deliver(const struct delivery_setup *s, struct delivery **ret_delivery)
         d->output = -1;
         d->on_done = s->on_done;
         d->user = s->user;
-        uv_timer_init(s->loop, d->timer);
-        d->timer->data = d;
         if (s->alert->argv && !is_probe(s) && !(d->program = strdup(s->alert->argv[0])))
                 r = -ENOMEM;
         else

@@ -5,6 +5,7 @@
 #include "alert/desk_inside.h"
 #include "alert/sent.h"
 #include "base/duration.h"
+#include "base/handle.h"
 #include "base/log.h"
 #include "base/text.h"
 
@@ -543,11 +544,6 @@ int desk_new(uv_loop_t *loop, const struct config *config, int self, struct boar
         return 0;
 }
 
-static void on_timer_closed(uv_handle_t *handle)
-{
-        free(handle);
-}
-
 void desk_free(struct desk *d)
 {
         if (d == NULL)
@@ -560,7 +556,7 @@ void desk_free(struct desk *d)
                         delivery_release(t->delivery);
                 free(t);
         }
-        uv_close((uv_handle_t *)d->timer, on_timer_closed);
+        uv_close((uv_handle_t *)d->timer, loop_free_handle);
         free(d);
 }
 

@@ -5,6 +5,7 @@
 #include "api/api_client.h"
 #include "api/request.h"
 #include "api/view_json.h"
+#include "base/handle.h"
 #include "base/log.h"
 #include "base/text.h"
 
@@ -368,11 +369,6 @@ void api_forget(struct api *api, struct client *c)
                 uv_timer_stop(&api->tick); /* With no clients, the timer would wake haven-core needlessly. */
 }
 
-static void on_excess_closed(uv_handle_t *handle)
-{
-        free(handle);
-}
-
 /* Accepts a connection beyond the client limit and sends an error, so that the client learns the reason
  * instead of waiting. */
 static void turn_away(uv_stream_t *server)
@@ -388,7 +384,7 @@ static void turn_away(uv_stream_t *server)
         uv_pipe_init(server->loop, pipe, 0);
         if (uv_accept(server, (uv_stream_t *)pipe) == 0)
                 uv_try_write((uv_stream_t *)pipe, &buffer, 1);
-        uv_close((uv_handle_t *)pipe, on_excess_closed);
+        uv_close((uv_handle_t *)pipe, loop_free_handle);
 }
 
 /* Returns true if the number of read-only clients is within its limit. On a socket that accepts commands,

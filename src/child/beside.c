@@ -2,6 +2,8 @@
  * eventfds. */
 #include "child/beside.h"
 
+#include "base/handle.h"
+
 #include <assert.h>
 #include <errno.h>
 #include <pthread.h>
@@ -66,11 +68,6 @@ static void on_answer(uv_poll_t *poll, int status, int events)
                 b->setup.on_done(b->setup.user);
 }
 
-static void on_closed(uv_handle_t *handle)
-{
-        free(handle);
-}
-
 /* Creates the poll handle and starts the thread. Both eventfds must be open. */
 static int begin(struct beside *b)
 {
@@ -87,7 +84,7 @@ static int begin(struct beside *b)
         b->poll->data = b;
         error = -pthread_create(&b->thread, NULL, work_when_asked, b);
         if (error)
-                uv_close((uv_handle_t *)b->poll, on_closed);
+                uv_close((uv_handle_t *)b->poll, loop_free_handle);
         else
                 uv_poll_start(b->poll, UV_READABLE, on_answer);
         return error;
@@ -122,7 +119,7 @@ bool beside_free(struct beside *b)
         b->end = true;
         signal_eventfd(b->ask);
         pthread_join(b->thread, NULL);
-        uv_close((uv_handle_t *)b->poll, on_closed);
+        uv_close((uv_handle_t *)b->poll, loop_free_handle);
         end(b);
         return idle;
 }
@@ -134,7 +131,7 @@ void beside_leave(struct beside *b, void (*release)(void *user))
         b->release = release;
         if (b->busy)
                 return;
-        uv_close((uv_handle_t *)b->poll, on_closed);
+        uv_close((uv_handle_t *)b->poll, loop_free_handle);
         pthread_detach(b->thread);
         b->end = b->left = true;
         signal_eventfd(b->ask); /* The thread can free `b` at any time after this call. */

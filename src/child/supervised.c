@@ -1,17 +1,14 @@
 /* Implements the life cycle that all supervised helper processes share: start, socket, exit and restart. */
 #include "child/supervised.h"
 
+#include "base/handle.h"
+
 #include <assert.h>
 #include <errno.h>
 #include <signal.h>
 #include <stdlib.h>
 #include <sys/socket.h>
 #include <unistd.h>
-
-static void free_handle(uv_handle_t *handle)
-{
-        free(handle);
-}
 
 /* --- The socket --- */
 
@@ -47,7 +44,7 @@ void supervised_disconnect(struct supervised *s)
         if (s->socket == -1)
                 return;
         if (s->poll)
-                uv_close((uv_handle_t *)s->poll, free_handle);
+                uv_close((uv_handle_t *)s->poll, loop_free_handle);
         s->poll = NULL;
         close(s->socket);
         s->socket = -1;
@@ -213,6 +210,6 @@ void supervised_done(struct supervised *s)
                 child_release(s->child);
         forget_process(s);
         if (s->timer)
-                uv_close((uv_handle_t *)s->timer, free_handle);
+                uv_close((uv_handle_t *)s->timer, loop_free_handle);
         s->timer = NULL;
 }

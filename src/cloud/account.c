@@ -1,6 +1,7 @@
 /* Runs the haven-cloud process of one account, and chooses the address whose request it gets next. */
 #include "cloud/account.h"
 
+#include "base/handle.h"
 #include "base/text.h"
 #include "child/supervised.h"
 #include "cloud/budget.h"
@@ -256,11 +257,6 @@ int cloud_address_join(struct cloud_address *a, const struct cloud_setup *setup)
         return 0;
 }
 
-static void on_closed(uv_handle_t *timer)
-{
-        free(timer->data);
-}
-
 static void free_account(struct cloud_account *c)
 {
         struct cloud_account **at = c->list;
@@ -270,7 +266,7 @@ static void free_account(struct cloud_account *c)
         *at = c->next;
         stop_helper(c);
         supervised_done(&c->helper);
-        uv_close((uv_handle_t *)&c->timer, on_closed);
+        uv_close((uv_handle_t *)&c->timer, loop_free_data);
 }
 
 void cloud_address_leave(struct cloud_address *a)

@@ -5,6 +5,7 @@
  * report (data/call.h). */
 #include "core/database.h"
 
+#include "base/handle.h"
 #include "base/text.h"
 #include "config/replicas.h"
 #include "resource/copy.h"
@@ -126,11 +127,6 @@ static json_t *serve(const struct core *core, const struct call *call)
         return report->refusal[0] ? refusal(report->refusal) : describe(view, report);
 }
 
-static void on_closed(uv_handle_t *handle)
-{
-        free(handle->data);
-}
-
 /* Sends the answer to the client, and ends the command. Takes ownership of `answer`, which is NULL after a
  * timeout. */
 static void finish(struct command *c, json_t *answer)
@@ -139,7 +135,7 @@ static void finish(struct command *c, json_t *answer)
         char text[DATA_TEXT];
 
         commands[c->slot] = NULL;
-        uv_close((uv_handle_t *)&c->timer, on_closed);
+        uv_close((uv_handle_t *)&c->timer, loop_free_data);
         if (!answer) {
                 api_reply_refuse(
                         c->reply, API_ERROR_TIMEOUT,

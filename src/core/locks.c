@@ -17,6 +17,7 @@
 
 #include "base/duration.h"
 #include "base/file.h"
+#include "base/handle.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "core/run_cgroup.h"
@@ -181,11 +182,6 @@ static void ask(struct locks *l, const char *name)
 
 /* --- Client connections --- */
 
-static void on_closed(uv_handle_t *handle)
-{
-        free(handle->data);
-}
-
 static void part(struct client *c)
 {
         struct locks *l = c->locks;
@@ -201,7 +197,7 @@ static void part(struct client *c)
         if (c->move)
                 run_cgroup_cancel(c->move);
         text_copy(name, sizeof(name), c->name);
-        uv_close((uv_handle_t *)&c->pipe, on_closed);
+        uv_close((uv_handle_t *)&c->pipe, loop_free_data);
         if (!name[0] || l->closing)
                 return;
         if (h && h->client == c)
@@ -395,7 +391,7 @@ static void on_connection(uv_stream_t *server, int status)
         uv_pipe_init(l->core->loop, &c->pipe, 0);
         c->pipe.data = c;
         if (uv_accept(server, (uv_stream_t *)&c->pipe) != 0) {
-                uv_close((uv_handle_t *)&c->pipe, on_closed);
+                uv_close((uv_handle_t *)&c->pipe, loop_free_data);
                 return;
         }
         struct client **last = &l->first;
@@ -630,11 +626,6 @@ static int listen_on(uv_pipe_t *server, const char *path)
         return error ? error : uv_listen((uv_stream_t *)server, CLIENTS_MAX, on_connection);
 }
 
-static void on_server_closed(uv_handle_t *handle)
-{
-        free(handle);
-}
-
 static void open_socket(struct locks *l)
 {
         char path[PATH_SIZE];
@@ -674,7 +665,7 @@ void core_locks_look(struct core *core)
         if (path_join(core->options.run_dir, PATH_LOCKS, path) < 0 || access(path, F_OK) == 0 ||
             errno != ENOENT)
                 return;
-        uv_close((uv_handle_t *)core->locks->server, on_server_closed);
+        uv_close((uv_handle_t *)core->locks->server, loop_free_handle);
         open_socket(core->locks);
 }
 
@@ -690,7 +681,7 @@ void core_locks_close(struct core *core)
                 part(l->first);
         if (!l->error && path_join(core->options.run_dir, PATH_LOCKS, path) == 0)
                 unlink(path);
-        uv_close((uv_handle_t *)l->server, on_server_closed);
-        uv_close((uv_handle_t *)&l->timer, on_closed);
+        uv_close((uv_handle_t *)l->server, loop_free_handle);
+        uv_close((uv_handle_t *)&l->timer, loop_free_data);
         core->locks = NULL;
 }

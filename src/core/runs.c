@@ -5,6 +5,7 @@
  * haven-core. Only root can open the file, because a lock keeps a group from moving. */
 #include "core/core.h"
 
+#include "base/handle.h"
 #include "base/log.h"
 #include "lib/runs.h"
 #include "resource/cgroup.h"
@@ -71,11 +72,6 @@ int core_runs_open(struct core *core)
         return 0;
 }
 
-static void on_closed(uv_handle_t *handle)
-{
-        free(handle->data);
-}
-
 void core_runs_close(struct core *core)
 {
         if (!core->runs)
@@ -84,7 +80,7 @@ void core_runs_close(struct core *core)
                 close(core->runs->fd);
         if (core->runs->before != -1)
                 close(core->runs->before);
-        uv_close((uv_handle_t *)&core->runs->timer, on_closed);
+        uv_close((uv_handle_t *)&core->runs->timer, loop_free_data);
         core->runs = NULL;
 }
 

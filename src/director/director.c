@@ -2,6 +2,7 @@
  * loop. */
 #include "director/director_inside.h"
 
+#include "base/handle.h"
 #include "base/log.h"
 #include "base/text.h"
 
@@ -358,11 +359,6 @@ int director_new(const struct director_setup *setup, struct plan *plan, struct d
         return 0;
 }
 
-static void on_closed(uv_handle_t *handle)
-{
-        free(handle);
-}
-
 /* Frees the director itself. This is deferred because an event callback can call director_free() while turn()
  * is still using the structure. */
 static void on_timer_closed(uv_handle_t *timer)
@@ -396,7 +392,7 @@ void director_free(struct director *d)
                 free(d);
                 return;
         }
-        uv_close((uv_handle_t *)d->soon, on_closed);
+        uv_close((uv_handle_t *)d->soon, loop_free_handle);
         uv_close((uv_handle_t *)d->timer, on_timer_closed);
 }
 

@@ -2,6 +2,7 @@
  * loop. */
 #include "monitor/ping.h"
 
+#include "base/handle.h"
 #include "base/poll.h"
 #include "base/vrf.h"
 #include "monitor/icmp_socket.h"
@@ -69,11 +70,6 @@ struct pinger {
         struct door *v4, *v6; /* NULL: closed */
 };
 
-static void on_freed(uv_handle_t *handle)
-{
-        free(handle->data);
-}
-
 static struct door **door_of(struct pinger *p, int family)
 {
         return family == AF_INET6 ? &p->v6 : &p->v4;
@@ -85,7 +81,7 @@ static void door_close(struct door **door)
                 return;
         uv_poll_stop(&(*door)->poll);
         close((*door)->fd);
-        uv_close((uv_handle_t *)&(*door)->poll, on_freed);
+        uv_close((uv_handle_t *)&(*door)->poll, loop_free_data);
         *door = NULL;
 }
 
@@ -116,7 +112,7 @@ static void ask_end(struct ask *ask)
         *at = ask->next;
         p->ask_count--;
         ask->pinger = NULL;
-        uv_close((uv_handle_t *)&ask->timer, on_freed);
+        uv_close((uv_handle_t *)&ask->timer, loop_free_data);
         close_idle_doors(p);
 }
 

@@ -2,10 +2,10 @@
  * haven-core's event loop. */
 #include "resource/action.h"
 
+#include "base/handle.h"
 #include "base/redact.h"
 #include "base/text.h"
 #include "child/child.h"
-#include "resource/handle.h"
 
 #include <ctype.h>
 #include <errno.h>

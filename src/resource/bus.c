@@ -3,11 +3,11 @@
 #include "resource/bus.h"
 
 #include "base/clock.h"
+#include "base/handle.h"
 #include "base/instant.h"
 #include "base/log.h"
 #include "base/text.h"
 #include "resource/bus_library.h"
-#include "resource/handle.h"
 #include "resource/unit_command.h"
 
 #include <assert.h>
@@ -162,7 +162,7 @@ static void arm(struct bus *b)
                 return;
         }
         /* sd_bus_get_timeout(3) returns a time on CLOCK_MONOTONIC. */
-loop_timer_set(b->timer, span_us((int64_t)until - clock_now_us(CLOCK_MONOTONIC)));
+        loop_timer_set(b->timer, span_us((int64_t)until - clock_now_us(CLOCK_MONOTONIC)));
 }
 
 static void process(struct bus *b)

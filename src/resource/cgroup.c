@@ -2,7 +2,7 @@
 #include "resource/cgroup.h"
 
 #include "base/file.h"
-#include "resource/handle.h"
+#include "base/handle.h"
 
 #include <errno.h>
 #include <fcntl.h>

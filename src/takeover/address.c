@@ -3,6 +3,7 @@
 
 #include "takeover/address.h"
 
+#include "base/handle.h"
 #include "base/text.h"
 #include "takeover/connections.h"
 
@@ -274,11 +275,6 @@ int address_new(struct takeover *t, const struct address_want *want, address_eve
         return 0;
 }
 
-static void on_closed(uv_handle_t *handle)
-{
-        free(handle->data);
-}
-
 void address_free(struct address *a)
 {
         struct address **at;
@@ -301,7 +297,7 @@ void address_free(struct address *a)
         wire_free(a->wire);
         a->wire = NULL;
         uv_timer_stop(&a->timer);
-        uv_close((uv_handle_t *)&a->timer, on_closed);
+        uv_close((uv_handle_t *)&a->timer, loop_free_data);
 }
 
 void address_renew(struct address *a, instant lease_end)

@@ -2,6 +2,7 @@
  * to the subscribed addresses. */
 #include "takeover/ears.h"
 
+#include "base/handle.h"
 #include "base/poll.h"
 #include "takeover/filter.h"
 
@@ -124,11 +125,6 @@ static void on_readable(uv_poll_t *poll, int status, int events)
         poll_go_on(poll, status, UV_READABLE, on_readable);
 }
 
-static void on_closed(uv_handle_t *handle)
-{
-        free(handle->data);
-}
-
 static void close_ears(struct ears *ears)
 {
         struct ears **at = ears->all;
@@ -141,7 +137,7 @@ static void close_ears(struct ears *ears)
         ears->fd = -1;
         while (ears->askers_count > 0)
                 close(ears->askers[--ears->askers_count]);
-        uv_close((uv_handle_t *)&ears->poll, on_closed);
+        uv_close((uv_handle_t *)&ears->poll, loop_free_data);
 }
 
 static int open_ears(uv_loop_t *loop, struct ears **all, unsigned ifindex, sa_family_t family)

@@ -7,6 +7,7 @@
 #include "takeover/address.h"
 #include "takeover/vmac_link.h"
 
+#include "base/handle.h"
 #include "base/text.h"
 #include "child/beside.h"
 
@@ -209,16 +210,11 @@ void vmac_keep(struct takeover *t)
                 uv_timer_start(&t->vmac_keeper->timer, on_timer, 0, 0);
 }
 
-static void on_closed(uv_handle_t *handle)
-{
-        free(handle->data);
-}
-
 void vmac_keeper_free(struct vmac_keeper *k)
 {
         if (!k)
                 return;
         beside_free(k->thread);
         netlink_close(&k->requests);
-        uv_close((uv_handle_t *)&k->timer, on_closed);
+        uv_close((uv_handle_t *)&k->timer, loop_free_data);
 }

@@ -1,6 +1,7 @@
 /* Listens to the netlink group of nftables. See events.h. */
 #include "director/nft/events.h"
 
+#include "base/handle.h"
 #include "base/poll.h"
 
 #include <errno.h>
@@ -70,15 +71,10 @@ int nft_events_new(uv_loop_t *loop, const char *table, void (*on_change)(void *u
         return 0;
 }
 
-static void on_closed(uv_handle_t *handle)
-{
-        free(handle->data);
-}
-
 void nft_events_free(struct nft_events *e)
 {
         if (!e)
                 return;
-        uv_close((uv_handle_t *)&e->poll, on_closed);
+        uv_close((uv_handle_t *)&e->poll, loop_free_data);
         close(e->fd);
 }

@@ -1,6 +1,7 @@
 /* Starts haven-nft for a director, collects its output and enforces a timeout. See job.h. */
 #include "director/nft/job.h"
 
+#include "base/handle.h"
 #include "child/child.h"
 
 #include <errno.h>
@@ -18,21 +19,15 @@
 
 struct nft_job {
         struct child *child;
-        uv_timer_t *timer;
+        struct loop_timer *timer;
         int output;
         nft_job_fn *on_end;
         void *user;
 };
 
-static void on_closed(uv_handle_t *handle)
-{
-        free(handle);
-}
-
 static void done(struct nft_job *job)
 {
-        if (job->timer)
-                uv_close((uv_handle_t *)job->timer, on_closed);
+        loop_timer_free(job->timer);
         if (job->output != -1)
                 close(job->output);
         free(job);
@@ -74,9 +69,9 @@ static void on_exit_of(void *user, int status)
         free(text);
 }
 
-static void on_late(uv_timer_t *timer)
+static void on_late(void *user)
 {
-        struct nft_job *job = timer->data;
+        struct nft_job *job = user;
         nft_job_fn *on_end = job->on_end;
         void *to = job->user;
 
@@ -129,11 +124,7 @@ int nft_job_start(uv_loop_t *loop, const char *program, const char *table, enum 
         if (!job)
                 return error;
         *job = (struct nft_job){.output = memory_file(NULL, 0), .on_end = on_end, .user = user};
-        job->timer = malloc(sizeof(*job->timer));
-        if (job->timer) {
-                uv_timer_init(loop, job->timer);
-                job->timer->data = job;
-        }
+        job->timer = loop_timer_new(loop, on_late, job);
         in = memory_file(input, n);
         if (job->output < 0 || in < 0 || !job->timer)
                 error = -ENOMEM;
@@ -146,7 +137,7 @@ int nft_job_start(uv_loop_t *loop, const char *program, const char *table, enum 
                 done(job);
                 return error;
         }
-        uv_timer_start(job->timer, on_late, JOB_MS, 0);
+        loop_timer_start(job->timer, span_ms(JOB_MS), SPAN_ZERO);
         *ret_job = job;
         return 0;
 }

@@ -1,6 +1,7 @@
 /* Connects libcurl to haven-checker's event loop, and maps libcurl's errors to check results. */
 #include "monitor/kinds/curl_loop.h"
 
+#include "base/handle.h"
 #include "base/vrf.h"
 #include "monitor/kinds/pattern.h"
 
@@ -113,11 +114,6 @@ static int on_curl_timer(CURLM *multi, long ms, void *user)
         return 0;
 }
 
-static void on_freed(uv_handle_t *handle)
-{
-        free(handle->data);
-}
-
 static int on_curl_socket(CURL *easy, curl_socket_t fd, int what, void *user, void *socket_user)
 {
         struct curl_loop *c = user;
@@ -131,7 +127,7 @@ static int on_curl_socket(CURL *easy, curl_socket_t fd, int what, void *user, vo
                 if (s == NULL)
                         return 0;
                 uv_poll_stop(&s->poll);
-                uv_close((uv_handle_t *)&s->poll, on_freed);
+                uv_close((uv_handle_t *)&s->poll, loop_free_data);
                 curl_multi_assign(c->multi, fd, NULL);
                 return 0;
         }
@@ -185,7 +181,7 @@ static void curl_loop_free(struct curl_loop *c)
         while (c->stock_count > 0)
                 curl_easy_cleanup(c->stock[--c->stock_count]);
         curl_multi_cleanup(c->multi);
-        uv_close((uv_handle_t *)&c->timer, on_freed);
+        uv_close((uv_handle_t *)&c->timer, loop_free_data);
 }
 
 int curl_room_open(const struct probe_house *house, void **ret_shared)

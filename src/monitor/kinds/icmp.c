@@ -6,6 +6,7 @@
  * address and carries the probe's random secret. Late replies and replies to other programs are therefore
  * ignored. */
 #include "base/duration.h"
+#include "base/handle.h"
 #include "base/poll.h"
 #include "base/vrf.h"
 #include "monitor/icmp_socket.h"
@@ -61,7 +62,7 @@ struct probe {
         uint32_t back_bits; /* One bit per answered request, because a reply can be duplicated. */
         span rtt_sum;
         instant sent_at[PACKETS_MAX];
-        uv_timer_t *pace; /* Spaces the packets apart. NULL if there is only one packet. */
+        struct loop_timer *pace; /* Spaces the packets apart. NULL if there is only one packet. */
         bool queued;
         struct probe *next;
         probe_done_fn *on_done;
@@ -133,11 +134,6 @@ static int take_secret(struct icmp_room *icmp, uint64_t *ret_secret)
         return 0;
 }
 
-static void on_pace_closed(uv_handle_t *handle)
-{
-        free(handle);
-}
-
 static void unqueue(struct probe *p)
 {
         struct door *door = door_of(p->icmp, p->check->ip.family);
@@ -155,8 +151,7 @@ static void probe_free(struct probe *p)
 {
         if (p->queued)
                 unqueue(p);
-        if (p->pace != NULL)
-                uv_close((uv_handle_t *)p->pace, on_pace_closed);
+        loop_timer_free(p->pace);
         p->icmp->slot[p->slot].probe = NULL;
         p->icmp->free_slot[p->icmp->free_count++] = p->slot;
         free(p);
@@ -210,9 +205,9 @@ static void queue(struct probe *p)
         uv_prepare_start(&p->icmp->flush, on_flush);
 }
 
-static void on_pace(uv_timer_t *timer)
+static void on_pace(void *user)
 {
-        struct probe *p = timer->data;
+        struct probe *p = user;
 
         if (!p->queued)
                 queue(p);
@@ -291,7 +286,7 @@ static void head_sent(struct door *door, instant now)
 
         p->sent_at[p->sent++] = now;
         if (p->sent == p->check->icmp.packets && p->pace != NULL)
-                uv_timer_stop(p->pace);
+                loop_timer_clear(p->pace);
 }
 
 static void head_failed(struct door *door, int error)
@@ -454,14 +449,12 @@ static int begin(void *shared, const struct probe_house *house, const struct con
                  * replies. */
                 int64_t pace = span_to_ms(check->timeout) / (2 * check->icmp.packets) + 1;
 
-                p->pace = calloc(1, sizeof(*p->pace));
+                p->pace = loop_timer_new(house->loop, on_pace, p);
                 if (p->pace == NULL) {
                         probe_free(p);
                         return -ENOMEM;
                 }
-                uv_timer_init(house->loop, p->pace);
-                p->pace->data = p;
-                uv_timer_start(p->pace, on_pace, (uint64_t)pace, (uint64_t)pace);
+                loop_timer_start(p->pace, span_ms(pace), span_ms(pace));
         }
         queue(p);
         *ret_probe = p;

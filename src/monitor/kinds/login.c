@@ -5,6 +5,7 @@
 #include "monitor/kinds/pattern.h"
 
 #include "base/curl_compat.h"
+#include "base/handle.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -33,9 +34,9 @@ struct probe {
         const struct config_check *check;
         CURL *easy;
         struct curl_slist *ends;
-        uv_timer_t *nudge; /* Timer that polls libcurl periodically. NULL unless needs_nudge() is true. */
-        size_t bytes;      /* Size of the response so far. */
-        bool greeted;      /* The first line was "+OK" (POP3). */
+        struct loop_timer *nudge; /* Polls libcurl periodically. NULL unless needs_nudge() is true. */
+        size_t bytes;             /* Size of the response so far. */
+        bool greeted;             /* The first line was "+OK" (POP3). */
         /* The fallback mechanism that the server offers in addition to a challenge-response mechanism. */
         enum fallback offered;
         enum fallback used;
@@ -54,14 +55,9 @@ static bool has_data_in_tls(const struct config_check *c)
         return c->kind == CHECK_FTP && c->login.path != NULL && c->login.tls != LOGIN_TLS_NONE;
 }
 
-static void on_nudge_closed(uv_handle_t *handle)
+static void on_nudge(void *user)
 {
-        free(handle);
-}
-
-static void on_nudge(uv_timer_t *timer)
-{
-        const struct probe *p = timer->data;
+        const struct probe *p = user;
 
         curl_loop_nudge(p->loop); /* This may end the probe. */
 }
@@ -79,19 +75,16 @@ static int nudge_start(struct probe *p, uv_loop_t *loop)
 {
         if (!needs_nudge(p->check))
                 return 0;
-        p->nudge = malloc(sizeof(*p->nudge));
+        p->nudge = loop_timer_new(loop, on_nudge, p);
         if (p->nudge == NULL)
                 return -ENOMEM;
-        uv_timer_init(loop, p->nudge);
-        p->nudge->data = p;
-        uv_timer_start(p->nudge, on_nudge, NUDGE_MS, NUDGE_MS);
+        loop_timer_start(p->nudge, span_ms(NUDGE_MS), span_ms(NUDGE_MS));
         return 0;
 }
 
 static void probe_free(struct probe *p)
 {
-        if (p->nudge != NULL)
-                uv_close((uv_handle_t *)p->nudge, on_nudge_closed);
+        loop_timer_free(p->nudge);
         if (has_data_in_tls(p->check))
                 curl_loop_forget(p->loop, p->easy);
         else

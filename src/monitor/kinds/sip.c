@@ -1,5 +1,6 @@
 /* The `sip` check type of haven-checker. It sends an OPTIONS request (RFC 3261 section 11), which every SIP
  * server answers without a login. */
+#include "base/handle.h"
 #include "monitor/kinds/question.h"
 #include "monitor/kinds/sip_answer.h"
 #include "monitor/kinds/status.h"
@@ -110,11 +111,6 @@ static bool on_packet(void *user, const uint8_t *bytes, size_t n, struct ending 
         return true;
 }
 
-static void on_closed(uv_handle_t *handle)
-{
-        free(handle->data);
-}
-
 static void probe_free(struct probe *p)
 {
         if (p->fd == -1) {
@@ -123,7 +119,7 @@ static void probe_free(struct probe *p)
         }
         uv_poll_stop(&p->poll);
         close(p->fd);
-        uv_close((uv_handle_t *)&p->poll, on_closed);
+        uv_close((uv_handle_t *)&p->poll, loop_free_data);
 }
 
 static void over(void *user, const struct ending *e)

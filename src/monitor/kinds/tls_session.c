@@ -1,6 +1,8 @@
 /* Performs TLS handshakes on haven-checker's event loop, and evaluates server certificates. */
 #include "monitor/kinds/tls_session.h"
 
+#include "base/handle.h"
+
 #include <errno.h>
 #include <openssl/err.h>
 #include <openssl/x509v3.h>
@@ -9,17 +11,12 @@
 #include <time.h>
 #include <unistd.h>
 
-static void on_closed(uv_handle_t *handle)
-{
-        free(handle->data);
-}
-
 static void probe_free(struct probe *p)
 {
         uv_poll_stop(&p->poll);
         SSL_free(p->ssl); /* This does not close a descriptor that was set with SSL_set_fd(). */
         close(p->fd);
-        uv_close((uv_handle_t *)&p->poll, on_closed);
+        uv_close((uv_handle_t *)&p->poll, loop_free_data);
 }
 
 bool tls_session_connects(const struct probe *p)

@@ -4,6 +4,7 @@
  * One socket receives the traps for all checks on a port. The last trap of a check is kept until the check is
  * stopped. */
 #include "base/duration.h"
+#include "base/handle.h"
 #include "base/poll.h"
 #include "monitor/kinds/trap_read.h"
 #include "monitor/probe.h"
@@ -184,18 +185,13 @@ static int hear(struct traps *traps, uv_loop_t *loop, const struct config_check 
         return 0;
 }
 
-static void on_freed(uv_handle_t *handle)
-{
-        free(handle->data);
-}
-
 static void hearing_free(struct hearing *h)
 {
         if (h == NULL)
                 return;
         uv_poll_stop(&h->poll);
         close(h->fd);
-        uv_close((uv_handle_t *)&h->poll, on_freed);
+        uv_close((uv_handle_t *)&h->poll, loop_free_data);
 }
 
 /* --- Probes --- */
@@ -256,7 +252,7 @@ static void on_turn(uv_timer_t *timer)
         void *user = p->user;
 
         judge(p->told, instant_now(), &e);
-        uv_close((uv_handle_t *)&p->timer, on_freed);
+        uv_close((uv_handle_t *)&p->timer, loop_free_data);
         on_done(user, &e);
 }
 
@@ -282,7 +278,7 @@ static int begin(void *shared, const struct probe_house *house, const struct con
 static void cut(struct probe *p, struct ending *ret_ending)
 {
         judge(p->told, instant_now(), ret_ending);
-        uv_close((uv_handle_t *)&p->timer, on_freed);
+        uv_close((uv_handle_t *)&p->timer, loop_free_data);
 }
 
 static void remember(void *shared, const struct config_check *check, const struct ending *past)

@@ -1,6 +1,8 @@
 /* Connects c-ares to libuv, for host name lookups and `dns` checks in haven-checker. */
 #include "monitor/runner/ares_loop.h"
 
+#include "base/handle.h"
+
 #include <errno.h>
 #include <stdlib.h>
 
@@ -10,11 +12,6 @@ struct ares_watched {
         struct ares_loop *loop;
         ares_socket_t fd;
 };
-
-static void on_freed(uv_handle_t *handle)
-{
-        free(handle->data);
-}
 
 static void on_timer(uv_timer_t *timer)
 {
@@ -75,7 +72,7 @@ static void on_socket_state(void *user, ares_socket_t fd, int readable, int writ
                 if (s == NULL)
                         return;
                 uv_poll_stop(&s->poll);
-                uv_close((uv_handle_t *)&s->poll, on_freed);
+                uv_close((uv_handle_t *)&s->poll, loop_free_data);
                 *place = NULL;
                 return;
         }

@@ -1,6 +1,8 @@
 /* An edge-triggered epoll instance inside haven-checker's libuv event loop. */
 #include "monitor/runner/poller.h"
 
+#include "base/handle.h"
+
 #include <errno.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
@@ -52,18 +54,13 @@ int poller_new(uv_loop_t *loop, struct poller **ret_poller)
         return 0;
 }
 
-static void on_closed(uv_handle_t *handle)
-{
-        free(handle->data);
-}
-
 void poller_free(struct poller *p)
 {
         if (p == NULL)
                 return;
         uv_poll_stop(&p->poll);
         close(p->epoll);
-        uv_close((uv_handle_t *)&p->poll, on_closed);
+        uv_close((uv_handle_t *)&p->poll, loop_free_data);
 }
 
 int poller_add(struct poller *p, struct polled *polled, int fd, poller_fn *on_ready)

@@ -8,3 +8,4 @@ test('base-boot-id', executable('test-base-boot-id', 'boot_id_test.c', dependenc
 test('base-clock', executable('test-base-clock', 'clock_test.c', dependencies: [base, cmocka]))
 test('base-io', executable('test-base-io', 'io_test.c', dependencies: [base, cmocka]))
 test('base-json', executable('test-base-json', 'json_test.c', dependencies: [base, jansson, cmocka]))
+test('base-handle', executable('test-base-handle', 'handle_test.c', dependencies: [base, uv, cmocka]))
