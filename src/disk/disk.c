@@ -3,6 +3,7 @@
 #include "disk/disk.h"
 
 #include "base/duration.h"
+#include "base/handle.h"
 #include "base/text.h"
 #include "child/supervised.h"
 #include "disk/exchange.h"
@@ -400,11 +401,6 @@ static void on_socket(void *user, int events)
 
 /* --- Interface for haven-core --- */
 
-static void on_timer_closed(uv_handle_t *handle)
-{
-        free(handle);
-}
-
 static int allocate(struct disk *d, uv_loop_t *loop)
 {
         const struct supervised_setup helper = {.loop = loop,
@@ -475,7 +471,7 @@ void disk_free(struct disk *d)
         supervised_stop(&d->helper, LEAVE_MS); /* haven-disk exits when its socket is closed. */
         supervised_done(&d->helper);
         if (d->timer)
-                uv_close((uv_handle_t *)d->timer, on_timer_closed);
+                uv_close((uv_handle_t *)d->timer, loop_free_handle);
         if (d->x != MAP_FAILED)
                 munmap(d->x, sizeof(*d->x));
         if (d->memory != -1)

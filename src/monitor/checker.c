@@ -3,6 +3,7 @@
 #include "monitor/checker_inside.h"
 
 #include "base/duration.h"
+#include "base/handle.h"
 #include "base/log.h"
 #include "base/redact.h"
 #include "base/text.h"
@@ -380,11 +381,6 @@ int checker_new(uv_loop_t *loop, const char *program, check_result_fn *on_result
         return 0;
 }
 
-static void on_timer_closed(uv_handle_t *handle)
-{
-        free(handle);
-}
-
 void checker_free(struct checker *c)
 {
         struct wanted *w;
@@ -402,8 +398,8 @@ void checker_free(struct checker *c)
         saved_free(c);
         table_done(&c->wanted);
         table_done(&c->stopping);
-        uv_close((uv_handle_t *)c->timer, on_timer_closed);
-        uv_close((uv_handle_t *)c->keep_timer, on_timer_closed);
+        uv_close((uv_handle_t *)c->timer, loop_free_handle);
+        uv_close((uv_handle_t *)c->keep_timer, loop_free_handle);
         free(c);
 }
 

@@ -1,6 +1,7 @@
 /* The `dns` check type of haven-checker, which sends one query to one name server. c-ares retransmits the
  * query if there is no response, and switches to TCP if the response is too long for UDP. Local files such as
  * /etc/hosts are not consulted. */
+#include "base/handle.h"
 #include "monitor/kinds/dns_answer.h"
 #include "monitor/probe.h"
 #include "monitor/runner/ares_loop.h"
@@ -32,15 +33,10 @@ struct probe {
         void *user;
 };
 
-static void on_freed(uv_handle_t *handle)
-{
-        free(handle->data);
-}
-
 static void probe_free(struct probe *p)
 {
         p->dead = true;
-        ares_loop_close(&p->ares, on_freed, p);
+        ares_loop_close(&p->ares, loop_free_data, p);
 }
 
 static void cut(struct probe *p, struct ending *ret_ending)
@@ -276,7 +272,7 @@ static int begin(void *shared, const struct probe_house *house, const struct con
         p->user = user;
         r = set_up(p, house->loop);
         if (r != 0) {
-                ares_loop_close(&p->ares, on_freed, p);
+                ares_loop_close(&p->ares, loop_free_data, p);
                 return r;
         }
         send_query(p, check->dns.name, dns_type_number((enum dns_type)check->dns.type));
