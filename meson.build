@@ -53,7 +53,7 @@ inc = include_directories('src')
 lively = get_option('b_sanitize') != 'none' and get_option('optimization') == '0' ? ['-O1'] : []
 
 # One folder, one room, one static library; dependencies run downwards in this list only.
-rooms = ['src/base', 'src/problem', 'src/cluster', 'src/config', 'src/heartbeat', 'src/child', 'src/takeover', 'src/cloud', 'src/bgp', 'src/data', 'src/agent', 'src/mount', 'src/mirror', 'src/gluster', 'src/nfs', 'src/monitor',
+rooms = ['src/base', 'src/problem', 'src/cluster', 'src/resource/types', 'src/config', 'src/heartbeat', 'src/child', 'src/takeover', 'src/cloud', 'src/bgp', 'src/data', 'src/agent', 'src/mount', 'src/mirror', 'src/gluster', 'src/nfs', 'src/monitor',
          'src/director', 'src/resource', 'src/watch', 'src/alert', 'src/disk', 'src/pill', 'src/fence', 'src/api', 'src/lib', 'src/main', 'src/web',
          'src/import', 'src/admin', 'src/cli', 'tests/lab', 'man', 'packaging']
 if get_option('tests')

@@ -69,7 +69,7 @@ static void add(struct list *l, const char *format, ...)
 static void add_own(struct list *l, const struct agent_call *call)
 {
         const struct config_resource *r = call->resource;
-        int provider = (int)strcspn(r->agent, ":");
+        int provider = (int)strcspn(config_as_ocf(r)->agent, ":");
 
         add(l, "PATH=%s%s%s", call->tools ? call->tools : "", call->tools ? ":" : "", CHILD_SEARCH_PATH);
         if (call->tools)
@@ -79,8 +79,9 @@ static void add_own(struct list *l, const struct agent_call *call)
         add(l, "OCF_RA_VERSION_MAJOR=1");
         add(l, "OCF_RA_VERSION_MINOR=1");
         add(l, "OCF_RESOURCE_INSTANCE=%s", r->name);
-        add(l, "OCF_RESOURCE_PROVIDER=%.*s", provider, r->agent);
-        add(l, "OCF_RESOURCE_TYPE=%s", r->agent[provider] ? r->agent + provider + 1 : "");
+        add(l, "OCF_RESOURCE_PROVIDER=%.*s", provider, config_as_ocf(r)->agent);
+        add(l, "OCF_RESOURCE_TYPE=%s",
+            config_as_ocf(r)->agent[provider] ? config_as_ocf(r)->agent + provider + 1 : "");
         add(l, "OCF_EXIT_REASON_PREFIX=" REASON);
         add(l, "OCF_OUTPUT_FORMAT=text");
         add(l, "HA_RSCTMP=" NOTES);
@@ -90,7 +91,7 @@ static void add_own(struct list *l, const struct agent_call *call)
         add(l, "HA_logfacility=none");
         add(l, "HA_debug=0");
         if (strcmp(call->action, "monitor") == 0 || strcmp(call->action, "validate-all") == 0)
-                add(l, "OCF_CHECK_LEVEL=%d", r->check_level);
+                add(l, "OCF_CHECK_LEVEL=%d", config_as_ocf(r)->check_level);
         add(l, "OCF_RESKEY_crm_feature_set=" FEATURES);
         add(l, "OCF_RESKEY_CRM_meta_name=%s", call->action);
         add(l, "OCF_RESKEY_CRM_meta_timeout=%lld", (long long)span_to_ms(call->timeout));
@@ -101,7 +102,7 @@ static void add_own(struct list *l, const struct agent_call *call)
 
 char **agent_environment(const struct agent_call *call)
 {
-        char *const *parameter = call->resource->environment;
+        char *const *parameter = config_as_ocf(call->resource)->parameters;
         struct list l = {0};
         size_t n = 0, more = 0;
 

@@ -34,11 +34,11 @@
 
 static json_t *describe(const char *agent, char *why)
 {
-        struct config_resource stand_in = {.name = "NAME"};
+        struct config_resource stand_in = {.kind = RESOURCE_OCF, .name = "NAME", .ocf = {.parameters = NULL}};
         struct agent_call call = {.resource = &stand_in, .action = "meta-data", .node = ""};
         char path[AGENT_PATH];
 
-        snprintf(stand_in.agent, sizeof(stand_in.agent), "%s", agent);
+        snprintf(stand_in.ocf.agent, sizeof(stand_in.ocf.agent), "%s", agent);
         if (access(agent_path(agent, path), X_OK) == -1) {
                 snprintf(why, WHY, "%s: %s", path, strerror(errno));
                 return NULL;

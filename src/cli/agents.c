@@ -140,7 +140,7 @@ int agents_call(const struct agent_call *c, char text[static AGENT_TEXT])
 
         if (!run.env)
                 abort();
-        agent_path(c->resource->agent, path);
+        agent_path(c->resource->ocf.agent, path);
         int error = child_run(&run);
         for (char *const *e = run.env; *e; e++)
                 free(*e);

@@ -63,12 +63,12 @@ static void complain_unknown(struct subject *s, struct config_place where, const
         const char *title = meant ? cli_text(find_parameter(s->meta, meant), "title") : "";
         s->good = false;
         if (meant)
-                say(s, where, "ocf %s: %s has no parameter '%s': did you mean %s?%s%.*s%s", r->name, r->agent,
-                    name, meant, title[0] ? " (" : "", TITLE, title, title[0] ? ")" : "");
+                say(s, where, "ocf %s: %s has no parameter '%s': did you mean %s?%s%.*s%s", r->name,
+                    r->ocf.agent, name, meant, title[0] ? " (" : "", TITLE, title, title[0] ? ")" : "");
         else
                 say(s, where,
                     "ocf %s: %s has no parameter '%s'; run 'haven agents %s' to list its parameters", r->name,
-                    r->agent, name, r->agent);
+                    r->ocf.agent, name, r->ocf.agent);
 }
 
 /* --- values --- */
@@ -146,7 +146,7 @@ static void check_parameter(struct subject *s, const char *setting, struct confi
                 return;
         s->good = false;
         say(s, where, "ocf %s: %s: '%s' is not %s; 'haven agents %s' describes this parameter", r->name, name,
-            secret_is_named(name) ? SECRET_SIGN : value, right, r->agent);
+            secret_is_named(name) ? SECRET_SIGN : value, right, r->ocf.agent);
 }
 
 /* Returns the value of an agent parameter, or NULL if the parameter is not set. */
@@ -154,7 +154,7 @@ static const char *value_of(const struct config_resource *r, const char *name)
 {
         size_t n = strlen(name);
 
-        for (char **e = r->environment; e && *e; e++)
+        for (char **e = r->ocf.parameters; e && *e; e++)
                 if (strncmp(*e, name, n) == 0 && (*e)[n] == '=')
                         return *e + n + 1;
         return NULL;
@@ -175,7 +175,7 @@ static void check_required(struct subject *s)
                 s->good = false;
                 say(s, r->place,
                     "ocf %s: %s requires the parameter %s: %.*s; add the parameter to this ocf section",
-                    r->name, r->agent, name, TITLE, cli_text(p, "title"));
+                    r->name, r->ocf.agent, name, TITLE, cli_text(p, "title"));
         }
 }
 
@@ -208,7 +208,7 @@ static void note_same(const struct subject *s, const struct config_resource *oth
                 if (own && its && json_is_true(json_object_get(p, "unique")) && strcmp(own, its) == 0)
                         say(s, r->place,
                             "ocf %s: parameter %s has the same value as in ocf %s, but %s requires a unique value; change the value in one of the two sections",
-                            r->name, name, other->name, r->agent);
+                            r->name, name, other->name, r->ocf.agent);
         }
 }
 
@@ -223,7 +223,7 @@ static void note_twins(const struct subject *s)
                         const struct config_resource *r = &group->resource[i];
                         if (r == s->resource)
                                 return; /* Report each pair only once, at the later resource. */
-                        if (r->kind == RESOURCE_OCF && strcmp(r->agent, s->resource->agent) == 0)
+                        if (r->kind == RESOURCE_OCF && strcmp(r->ocf.agent, s->resource->ocf.agent) == 0)
                                 note_same(s, r);
                 }
         }
@@ -235,19 +235,20 @@ static void say_missing(const struct subject *s, const char *why)
 {
         char **installed = agents_installed();
         const struct config_resource *r = s->resource;
-        const char *meant = agents_meant(installed, r->agent);
+        const char *meant = agents_meant(installed, r->ocf.agent);
         char path[AGENT_PATH];
 
-        if (meant && strcmp(meant, r->agent) != 0)
+        if (meant && strcmp(meant, r->ocf.agent) != 0)
                 say(s, r->place, "ocf %s: agent %s is not installed on this machine; did you mean %s?",
-                    r->name, r->agent, meant);
+                    r->name, r->ocf.agent, meant);
         else if (meant)
-                say(s, r->place, "ocf %s: cannot read the metadata of agent %s: %s", r->name, r->agent, why);
+                say(s, r->place, "ocf %s: cannot read the metadata of agent %s: %s", r->name, r->ocf.agent,
+                    why);
         else
                 say(s, r->place,
                     "ocf %s: agent %s is not installed on this machine, so its parameters were not "
                     "checked; install the agent as %s, or correct the 'agent' setting",
-                    r->name, r->agent, agent_path(r->agent, path));
+                    r->name, r->ocf.agent, agent_path(r->ocf.agent, path));
         agents_free(installed);
 }
 
@@ -255,15 +256,15 @@ static bool check_one(const struct config *c, const struct config_group *group,
                       const struct config_resource *r)
 {
         char why[AGENTS_WHY];
-        json_t *meta = agents_describe(r->agent, why);
+        json_t *meta = agents_describe(r->ocf.agent, why);
         struct subject s = {.config = c, .group = group, .resource = r, .meta = meta, .good = true};
 
         if (!meta) {
                 say_missing(&s, why);
                 return true;
         }
-        for (size_t i = 0; r->environment && r->environment[i]; i++)
-                check_parameter(&s, r->environment[i], r->parameter_place[i]);
+        for (size_t i = 0; r->ocf.parameters && r->ocf.parameters[i]; i++)
+                check_parameter(&s, r->ocf.parameters[i], r->ocf.parameter_place[i]);
         check_required(&s);
         note_time(&s, "start-timeout", r->start_timeout, "start");
         note_time(&s, "stop-timeout", r->stop_timeout, "stop");

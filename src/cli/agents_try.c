@@ -89,9 +89,10 @@ static enum cli_status run_steps(struct trial *t)
                                 text);
                 return cli_fail(
                         "agent %s failed the test and is not safe to use in a cluster; the output above shows the action that failed. The resource is not running now",
-                        t->resource->agent);
+                        t->resource->ocf.agent);
         }
-        printf("agent %s passed all tests for %s on this machine\n", t->resource->agent, t->resource->name);
+        printf("agent %s passed all tests for %s on this machine\n", t->resource->ocf.agent,
+               t->resource->name);
         return CLI_DONE;
 }
 
@@ -132,14 +133,14 @@ static bool agreed(const struct arguments *a, const struct config_resource *r)
         if (!isatty(STDIN_FILENO)) {
                 cli_fail("agent %s manages data that another machine might be using; make sure that no other "
                          "machine uses the data, then add --yes",
-                         r->agent);
+                         r->ocf.agent);
                 return false;
         }
         result_prompt(stdout,
                       "This test starts %s on this machine. If another machine is using the data of this "
                       "resource, the data will be corrupted.\n"
                       "Type yes to continue: ",
-                      r->agent);
+                      r->ocf.agent);
         return fgets(answer, sizeof(answer), stdin) && strcmp(answer, "yes\n") == 0;
 }
 
@@ -165,7 +166,7 @@ static enum cli_status try_resource(const struct arguments *a, const struct conf
         t->resource = r;
         t->node = host;
         agent_make_notes();
-        json_t *meta = agents_describe(r->agent, why);
+        json_t *meta = agents_describe(r->ocf.agent, why);
         t->meta = meta;
         if (meta)
                 result_changed();

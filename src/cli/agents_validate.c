@@ -33,18 +33,18 @@ static bool validate(const struct config *c, const struct config_group *g, const
         char why[AGENTS_WHY], text[AGENT_TEXT];
         struct config_resource resource = *r;
 
-        if (r->promotable) {
+        if (r->ocf.promotable) {
                 report(c, r,
                        "not validated, because the agent of a promotable resource can run only under havend",
                        "");
                 return true;
         }
-        json_t *meta = agents_describe(r->agent, why);
+        json_t *meta = agents_describe(r->ocf.agent, why);
         if (!meta) {
                 report(c, r, "cannot validate the parameters: ", why);
                 return false;
         }
-        resource.check_level = CHECK_HOST;
+        resource.ocf.check_level = CHECK_HOST;
         int code = agents_call(&(struct agent_call){.resource = &resource,
                                                     .action = ACTION,
                                                     .timeout = agents_time(meta, ACTION, TIMEOUT),
@@ -52,7 +52,7 @@ static bool validate(const struct config *c, const struct config_group *g, const
                                text);
         json_decref(meta);
         if (code == AGENT_SUCCESS) {
-                printf("ocf %s: agent %s accepts the parameters on this machine\n", r->name, r->agent);
+                printf("ocf %s: agent %s accepts the parameters on this machine\n", r->name, r->ocf.agent);
                 return true;
         }
         if (code == AGENT_NOT_IMPLEMENTED) {

@@ -41,17 +41,17 @@ static void look_at_drbd(const struct config_resource *r)
         if (access("/usr/sbin/drbdadm", X_OK) == -1 && access("/sbin/drbdadm", X_OK) == -1)
                 fprintf(stderr, "on this machine: drbd %s: drbdadm is not installed; install drbd-utils\n",
                         r->name);
-        if (access(r->disk, F_OK) == -1)
+        if (access(r->drbd.disk, F_OK) == -1)
                 fprintf(stderr,
                         "on this machine: drbd %s: the backing device %s is missing; create or attach the device, or correct the 'disk' setting\n",
-                        r->name, r->disk);
+                        r->name, r->drbd.disk);
 }
 
 static void check_mariadb_tables(const struct config_resource *r)
 {
         struct maria_tables tables;
         char names[8192];
-        int error = maria_tables_find(r->data, &tables, names, sizeof(names));
+        int error = maria_tables_find(config_as_database(r)->data, &tables, names, sizeof(names));
 
         if (names[0] != '\0')
                 fprintf(stderr,
@@ -61,22 +61,22 @@ static void check_mariadb_tables(const struct config_resource *r)
         if (error != 0 && error != -ENOENT)
                 fprintf(stderr,
                         "on this machine: mariadb %s: cannot search %s for non-transactional tables: %s; such tables (MyISAM, Aria) can lose rows in a failover, so repeat 'haven check' as root or look for them manually\n",
-                        r->name, r->data, strerror(-error));
+                        r->name, config_as_database(r)->data, strerror(-error));
 }
 
 static void look_at(const struct config_resource *r)
 {
         const char *kind = resource_kind_name(r->kind);
 
-        if (!getpwnam(r->user))
+        if (!getpwnam(config_as_database(r)->user))
                 fprintf(stderr,
                         "on this machine: %s %s: user %s does not exist; install the database "
                         "server package\n",
-                        kind, r->name, r->user);
-        if (r->settings[0] && access(r->settings, F_OK) == -1)
+                        kind, r->name, config_as_database(r)->user);
+        if (config_as_database(r)->config_file[0] && access(config_as_database(r)->config_file, F_OK) == -1)
                 fprintf(stderr,
                         "on this machine: %s %s: the configuration file %s is missing; create the file, or correct the 'config' setting\n",
-                        kind, r->name, r->settings);
+                        kind, r->name, config_as_database(r)->config_file);
         look_at_units(r);
         if (r->kind == RESOURCE_MARIADB)
                 check_mariadb_tables(r);
@@ -100,7 +100,7 @@ void check_databases(const struct config *c)
                         continue;
                 }
                 look_at(r);
-                if (getpwnam(r->user))
+                if (getpwnam(config_as_database(r)->user))
                         check_handover(c, g, self);
         }
 }

@@ -33,7 +33,7 @@ bool check_director_files(const struct config *c)
 
         for (size_t i = 0; i < c->group_count; i++)
                 for (size_t k = 0; k < c->group[i].resource_count; k++) {
-                        const struct config_director *d = c->group[i].resource[k].director;
+                        const struct config_director *d = config_director_of(&c->group[i].resource[k]);
                         if (d && d->ldirectord)
                                 good = files_are_right(d) && good;
                 }
@@ -81,7 +81,7 @@ void check_forwarding(const struct config *c, int self)
 {
         for (size_t g = 0; self >= 0 && g < c->group_count; g++)
                 for (size_t i = 0; i < c->group[g].resource_count; i++)
-                        if (c->group[g].resource[i].director &&
+                        if (config_director_of(&c->group[g].resource[i]) &&
                             memchr(c->group[g].node, self, c->group[g].node_count))
                                 look_at_forwarding(&c->group[g], &c->group[g].resource[i]);
 }
@@ -131,7 +131,7 @@ static void print_nft(const struct config_director *d)
 void check_print_directors(const struct config_group *g)
 {
         for (size_t i = 0; i < g->resource_count && g->node_count > 1 && !g->everywhere; i++) {
-                const struct config_director *d = g->resource[i].director;
+                const struct config_director *d = config_director_of(&g->resource[i]);
                 if (!d)
                         continue;
                 printf("director %s of group %s: ", g->resource[i].name, g->name);

@@ -7,6 +7,7 @@
 
 #include "base/secret.h"
 #include "config/local.h"
+#include "config/resource_type.h"
 #include "heartbeat/key.h"
 
 #include <errno.h>
@@ -133,7 +134,8 @@ static bool has_subnet_of(const struct ip *ip)
 static void look_at_network(const struct config_node *n, const struct config_group *g,
                             const struct config_resource *r)
 {
-        const char *device = config_interface(n, r->device), *kind = resource_kind_name(r->kind);
+        const char *device = config_interface(n, config_resource_interface(r)),
+                   *kind = resource_kind_name(r->kind);
         const struct ip *own = config_node_local_ip(n);
         char text[IP_TEXT];
 
@@ -141,13 +143,13 @@ static void look_at_network(const struct config_node *n, const struct config_gro
                 fprintf(stderr,
                         "on this machine: group %s: %s %s: interface %s does not exist; create the interface before the group starts here, or correct the 'device' setting\n",
                         g->name, kind, r->name, device);
-        if (r->kind == RESOURCE_ADDRESS && !device[0] && r->prefix < 8 * ip_size(&r->ip) && own &&
-            client_is_own(ip_format(own, text)) && !has_subnet_of(&r->ip))
+        if (r->kind == RESOURCE_ADDRESS && !device[0] && r->address.prefix < 8 * ip_size(&r->address.ip) &&
+            own && client_is_own(ip_format(own, text)) && !has_subnet_of(&r->address.ip))
                 fprintf(stderr,
                         "on this machine: group %s: address %s: no interface is in the subnet of this address, so the group cannot start here; name the interface in the 'device' setting\n",
                         g->name, r->name);
-        if (r->kind == RESOURCE_DRBD && r->link > 1 && (size_t)r->link <= n->address_count)
-                own = config_local_ip(n, &n->address[r->link - 1]);
+        if (r->kind == RESOURCE_DRBD && r->drbd.link > 1 && (size_t)r->drbd.link <= n->address_count)
+                own = config_local_ip(n, &n->address[r->drbd.link - 1]);
         if ((resource_kind_is_copy(r->kind) || r->kind == RESOURCE_GLUSTER) && vrf_of(own))
                 fprintf(stderr,
                         "on this machine: group %s: %s %s replicates through the default VRF, but the node's address %s is in another VRF; use an address in the default VRF\n",
@@ -173,19 +175,20 @@ static void look_at_disks(const struct config_group *g, int self)
                 const struct config_resource *r = &g->resource[i];
                 if (r->kind != RESOURCE_FILESYSTEM)
                         continue;
-                if (here && is_absent(r->disk) && config_volume_group(r->disk) == 0 && !config_copy(g))
+                if (here && is_absent(r->filesystem.device) &&
+                    config_volume_group(r->filesystem.device) == 0 && !config_copy(g))
                         fprintf(stderr,
                                 "on this machine: filesystem %s: device %s does not exist; attach the shared disk to this machine, or correct the 'device' setting\n",
-                                r->name, r->disk);
-                if (!r->key[0])
+                                r->name, r->filesystem.device);
+                if (!r->filesystem.key[0])
                         continue;
-                if (is_absent(r->key))
+                if (is_absent(r->filesystem.key))
                         fprintf(stderr,
                                 "on this machine: filesystem %s: the key file %s is missing; copy the file that unlocks the encrypted disk to this machine, or correct the 'key' setting\n",
-                                r->name, r->key);
-                else if (stat(r->key, &st) == 0 && st.st_mode & 077)
+                                r->name, r->filesystem.key);
+                else if (stat(r->filesystem.key, &st) == 0 && st.st_mode & 077)
                         fprintf(stderr, "filesystem %s: other users can read %s; run: chmod 600 %s\n",
-                                r->name, r->key, r->key);
+                                r->name, r->filesystem.key, r->filesystem.key);
         }
 }
 

@@ -14,7 +14,7 @@
 
 static const char *guard_text(const struct config_resource *r)
 {
-        switch (r->guard) {
+        switch (r->filesystem.guard) {
         case DISK_GUARD_RESERVATION:
                 return "protected by a SCSI reservation, which lets only the active node write to the disk";
         case DISK_GUARD_LEASE:
@@ -30,9 +30,9 @@ static void print_disk(const struct config_resource *r)
 {
         char path[PATH_SIZE], device[300], output[512];
 
-        if (access(r->disk, R_OK) == -1 || path_program("haven-mount", path) != 0)
+        if (access(r->filesystem.device, R_OK) == -1 || path_program("haven-mount", path) != 0)
                 return;
-        text_format(device, sizeof(device), "OCF_RESKEY_device=%s", r->disk);
+        text_format(device, sizeof(device), "OCF_RESKEY_device=%s", r->filesystem.device);
         struct child_run run = {.argv = (char *[]){path, "describe", NULL},
                                 .env = (char *[]){device, "OCF_RESKEY_record=none", NULL},
                                 .limit = LIMIT,

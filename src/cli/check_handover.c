@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "child/environment.h"
 #include "child/run.h"
+#include "config/resource_type.h"
 #include "data/configure.h"
 #include "main/paths.h"
 
@@ -68,7 +69,7 @@ void check_handover(const struct config *c, const struct config_group *g, int se
                                 .output = output,
                                 .size = sizeof(output)};
 
-        if (access(r->data, F_OK) == -1 && errno == ENOENT)
+        if (access(config_copy_path(r), F_OK) == -1 && errno == ENOENT)
                 return;
         if (geteuid() != 0) {
                 fprintf(stderr,

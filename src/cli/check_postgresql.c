@@ -29,10 +29,10 @@ struct server {
 static bool find_server(struct server *s)
 {
         const struct config_resource *r = s->resource;
-        const struct passwd *user = getpwnam(r->user);
+        const struct passwd *user = getpwnam(r->database.user);
         char path[PATH_MAX], text[2048] = "", *line[5], *at = text;
 
-        text_format(path, sizeof(path), "%s/postmaster.pid", r->data);
+        text_format(path, sizeof(path), "%s/postmaster.pid", r->database.data);
         if (user == NULL || file_read(path, text, sizeof(text) - 1) <= 0)
                 return false;
         for (size_t i = 0; i < COUNT(line); i++)
@@ -41,8 +41,8 @@ static bool find_server(struct server *s)
                 return false;
         text_format(s->port, sizeof(s->port), "PGPORT=%s", line[3]);
         text_format(s->host, sizeof(s->host), "PGHOST=%s", line[4]);
-        text_format(s->path, sizeof(s->path), "PATH=%s%s" CHILD_SEARCH_PATH, r->programs,
-                    r->programs[0] ? ":" : "");
+        text_format(s->path, sizeof(s->path), "PATH=%s%s" CHILD_SEARCH_PATH, r->database.programs,
+                    r->database.programs[0] ? ":" : "");
         text_format(s->uid, sizeof(s->uid), "--reuid=%u", (unsigned int)user->pw_uid);
         text_format(s->gid, sizeof(s->gid), "--regid=%u", (unsigned int)user->pw_gid);
         return true;

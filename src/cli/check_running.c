@@ -5,6 +5,7 @@
 
 #include "config/local.h"
 #include "config/mac.h"
+#include "config/resource_type.h"
 #include "director/farm.h"
 #include "director/ipvs/ipvs.h"
 #include "import/import.h"
@@ -50,11 +51,11 @@ static void compare_address(struct comparison *c, const struct config_group *g,
 {
         char text[IP_TEXT];
 
-        ip_format(&r->ip, text);
-        if (here->bits != r->prefix)
+        ip_format(&r->address.ip, text);
+        if (here->bits != r->address.prefix)
                 differs(c, g, "this machine has %s/%u, but the configuration specifies the prefix length /%u",
-                        text, here->bits, r->prefix);
-        const char *device = config_interface(&c->config->node[c->self], r->device);
+                        text, here->bits, r->address.prefix);
+        const char *device = config_interface(&c->config->node[c->self], r->address.device);
         if (device[0] && !config_has_mac(r) && strcmp(device, here->device) != 0)
                 differs(c, g, "%s is on interface %s, but the configuration specifies %s", text, here->device,
                         device);
@@ -71,7 +72,7 @@ static bool compare_addresses(struct comparison *c, const struct config_group *g
                 const struct config_resource *r = &g->resource[i];
                 if (r->kind != RESOURCE_ADDRESS)
                         continue;
-                const struct machine_address *here = find_here(c, &r->ip);
+                const struct machine_address *here = find_here(c, &r->address.ip);
                 ++*ret_count;
                 if (here)
                         compare_address(c, g, r, here);
@@ -165,8 +166,8 @@ static void compare_group(struct comparison *c, const struct config_group *g)
          * active. Assume that it is active on its preferred node, and compare the IPVS table there. */
         here |= count == 0 && g->node[0] == c->self;
         for (size_t i = 0; here && i < g->resource_count; i++)
-                if (g->resource[i].director)
-                        compare_director(c, g, g->resource[i].director);
+                if (config_director_of(&g->resource[i]))
+                        compare_director(c, g, config_director_of(&g->resource[i]));
 }
 
 static bool is_in_file(const struct config *c, const struct ip *ip)
@@ -178,7 +179,8 @@ static bool is_in_file(const struct config *c, const struct ip *ip)
                                 return true;
         for (size_t g = 0; g < c->group_count; g++)
                 for (size_t i = 0; i < c->group[g].resource_count; i++)
-                        if (c->group[g].resource[i].ip.family && ip_equal(&c->group[g].resource[i].ip, ip))
+                        if (config_resource_ip(&c->group[g].resource[i])->family &&
+                            ip_equal(config_resource_ip(&c->group[g].resource[i]), ip))
                                 return true;
         return false;
 }

@@ -47,8 +47,8 @@ static void look_at(const struct config_group *g, const struct config_resource *
 {
         char output[4096], path[512], wants[2048];
         const char *own_path = getenv("PATH");
-        char *argv[] = {"/usr/bin/env", "systemctl",     "show", "--property=LoadState,Type,Wants",
-                        "--",           (char *)r->unit, NULL};
+        char *argv[] = {"/usr/bin/env",          "systemctl", "show", "--property=LoadState,Type,Wants", "--",
+                        (char *)r->service.unit, NULL};
         struct child_run run = {.argv = argv,
                                 .env = (char *[]){path, "LC_ALL=C", NULL},
                                 .limit = LIMIT,
@@ -62,20 +62,21 @@ static void look_at(const struct config_group *g, const struct config_resource *
                 fprintf(stderr,
                         "on this machine: group %s: service %s: systemd unit %s does not exist; install "
                         "its package\n",
-                        g->name, r->name, r->unit);
+                        g->name, r->name, r->service.unit);
         if (strcmp(property(output, "LoadState"), "masked") == 0)
                 fprintf(stderr,
                         "on this machine: group %s: service %s: %s is masked; run: systemctl "
                         "unmask %s\n",
-                        g->name, r->name, r->unit, r->unit);
+                        g->name, r->name, r->service.unit, r->service.unit);
         text_copy(wants, sizeof(wants), property(output, "Wants"));
-        const char *instance =
-                strcmp(property(output, "Type"), "oneshot") == 0 ? find_instance(r->unit, wants) : NULL;
+        const char *instance = strcmp(property(output, "Type"), "oneshot") == 0
+                                       ? find_instance(r->service.unit, wants)
+                                       : NULL;
         if (instance)
                 fprintf(stderr,
                         "on this machine: group %s: service %s: %s only starts other units, so a failure of "
                         "the server would go unnoticed; name the server's own unit (%s) instead\n",
-                        g->name, r->name, r->unit, instance);
+                        g->name, r->name, r->service.unit, instance);
 }
 
 void check_services(const struct config *c, int self)

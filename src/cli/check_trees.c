@@ -65,7 +65,7 @@ void check_tree(const struct config_resource *mirror)
         FTS *tree = fts_open(paths, FTS_PHYSICAL | FTS_XDEV | FTS_NOCHDIR, NULL);
         FTSENT *e;
 
-        mirror_options_from_config(&mirror->mirror, &options);
+        mirror_options_from_config(&mirror->mirror.options, &options);
         for (int i = 0; tree && i < NAMES && (e = fts_read(tree)) != NULL; i++) {
                 bool directory = e->fts_info == FTS_D;
                 if ((directory && strcmp(e->fts_name, ".haven") == 0) || /* haven's work area */

@@ -106,7 +106,7 @@ static void print_replicas(const struct config *c, const struct config_group *g,
                         print_span(", delayed by ", replica.delay);
                 printf(", and is never promoted automatically\n");
         }
-        if (database->synchronous_strict)
+        if (config_as_database(database)->synchronous_strict)
                 printf("  synchronous-strict: if no synchronous replica is available, commits wait until one is\n");
 }
 
@@ -116,7 +116,8 @@ static void print_copy(const struct config *c, const struct config_group *g,
 {
         bool weak = config_may_split(c);
 
-        printf("\n  %s %s, %s on each node: ", resource_kind_name(copy->kind), copy->name, copy->data);
+        printf("\n  %s %s, %s on each node: ", resource_kind_name(copy->kind), copy->name,
+               config_copy_path(copy));
         if (g->node_count == 1) {
                 printf("no replica; the database is unavailable while its node is down, and a disk "
                        "failure loses all data\n");
@@ -138,7 +139,7 @@ static void print_mirrors(const struct config_group *g)
                 if (g->resource[i].kind != RESOURCE_MIRROR)
                         continue;
                 printf("  mirror %s: a switchover (planned move) loses no changes", g->resource[i].name);
-                print_span("; a failover can lose the changes of the last ", g->resource[i].loss);
+                print_span("; a failover can lose the changes of the last ", g->resource[i].mirror.loss);
                 printf(" (setting 'loss'); the group does not fail over to a replica that lags by more than that\n");
         }
 }
@@ -226,7 +227,7 @@ static bool may_restart_slowly(const struct config *c)
 {
         for (const struct config_group *g = c->group; g < c->group + c->group_count; g++)
                 for (size_t i = 0; !g->everywhere && i < g->resource_count; i++)
-                        if (config_freeze_method(g->resource[i].kind) != FREEZE_BY_STOP &&
+                        if (resource_type_of(&g->resource[i])->freeze != FREEZE_BY_STOP &&
                             !config_group_freezes(g))
                                 return true;
         return false;

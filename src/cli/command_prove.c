@@ -179,7 +179,7 @@ static void add_instances(const struct report *r, const struct prove_case *c, ui
         bool replicated = group->copies;
 
         for (size_t i = 0; i < r->config->group[g].resource_count; i++)
-                replicated |= r->config->group[g].resource[i].promotable;
+                replicated |= config_as_ocf(&r->config->group[g].resource[i])->promotable;
         if (!group->everywhere && !replicated)
                 return;
         json_t *nodes = json_array();

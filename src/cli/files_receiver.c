@@ -13,7 +13,7 @@
 
 static bool has_receiver(const struct config_resource *r, const char *name)
 {
-        for (char **one = r->argv; r->kind == RESOURCE_MIRROR && one && *one; one++)
+        for (char **one = config_as_mirror(r)->receivers; one && *one; one++)
                 if (strcmp(*one, name) == 0)
                         return true;
         return false;
@@ -58,7 +58,7 @@ static void print_mirror(const struct config *c, const struct config_group *g,
                 printf("%s%s", separator, ip_format(ip, address));
                 separator = ", ";
         }
-        printf("}\n    port = %d\n    key = %s\n", r->port, key);
+        printf("}\n    port = %d\n    key = %s\n", config_as_mirror(r)->port, key);
         print_options(r);
         puts("}");
         sodium_memzero(key, sizeof(key));

@@ -45,7 +45,7 @@ static bool is_of(const struct config_resource *r, const struct snapshot *s)
         struct stat a, b;
 
         text_format(path, sizeof(path), "/dev/%s/%s", s->group, s->origin);
-        return stat(path, &a) == 0 && stat(r->disk, &b) == 0 && a.st_rdev == b.st_rdev;
+        return stat(path, &a) == 0 && stat(r->drbd.disk, &b) == 0 && a.st_rdev == b.st_rdev;
 }
 
 static void show_one(const struct snapshot *s, json_t *to)
@@ -79,7 +79,7 @@ static size_t list(const struct config_resource *r, const char *said, json_t *to
 static void explain(const struct config_group *g, const struct snapshot *s)
 {
         const struct config_resource *mounted = config_filesystem(g);
-        const char *type = mounted && mounted->fstype[0] ? mounted->fstype : "ext4";
+        const char *type = mounted && mounted->filesystem.fstype[0] ? mounted->filesystem.fstype : "ext4";
 
         printf("  A snapshot holds changes that only this node had before DRBD resynchronized the node.\n"
                "  To inspect a snapshot and then remove it:\n"
@@ -126,7 +126,7 @@ enum cli_status files_show_snapshots(const struct config_group *g, const struct 
         free(said);
         if (unknown && count == 0) {
                 json_decref(snapshots);
-                return cli_fail("cannot list the snapshots of %s: %s", r->disk, unknown);
+                return cli_fail("cannot list the snapshots of %s: %s", r->drbd.disk, unknown);
         }
         if (all)
                 json_array_append_new(all, json_pack("{s:s, s:o}", "drbd", r->name, "snapshots", snapshots));

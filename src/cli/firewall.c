@@ -117,13 +117,13 @@ static size_t ports_of(const struct config *c, int self, struct port port[static
                         if (r->kind != RESOURCE_MIRROR ||
                             !memchr(c->group[g].node, self, c->group[g].node_count))
                                 continue;
-                        while (i < count && port[i].number != r->port)
+                        while (i < count && port[i].number != r->mirror.port)
                                 i++;
                         if (i == GROUPS_MAX)
                                 continue;
                         if (i == count)
-                                port[count++] = (struct port){.number = r->port};
-                        port[i].open |= r->argv && r->argv[0];
+                                port[count++] = (struct port){.number = r->mirror.port};
+                        port[i].open |= r->mirror.receivers && r->mirror.receivers[0];
                 }
         return count;
 }

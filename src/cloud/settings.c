@@ -44,7 +44,7 @@ static void copy_command(struct cloud_account_settings *a, char *const *command)
 void cloud_settings_make(const struct config_resource *config, const char *node,
                          struct cloud_request *ret_request)
 {
-        const struct config_provider *p = &config->provider;
+        const struct config_provider *p = &config->address.provider;
         struct cloud_account_settings *a = &ret_request->account;
         struct cloud_subject *s = &ret_request->subject;
 
@@ -58,10 +58,10 @@ void cloud_settings_make(const struct config_resource *config, const char *node,
         copy_command(a, p->command);
         text_copy(a->node, sizeof(a->node), node);
         if (p->kind == PROVIDER_SCRIPT)
-                ip_format(&config->ip, a->script_ip);
+                ip_format(&config->address.ip, a->script_ip);
         s->kind = p->kind;
-        s->ip = config->ip;
-        s->prefix = config->prefix;
+        s->ip = config->address.ip;
+        s->prefix = config->address.prefix;
         s->timeout = p->timeout;
         for (char *const *table = p->route_tables; table && *table; table++)
                 text_copy(s->route_table[s->route_table_count++], PROVIDER_ID_SIZE, *table);

@@ -5,7 +5,7 @@
 #include "config/attributes.h"
 #include "config/build_inside.h"
 #include "config/ocf.h"
-#include "config/strict.h"
+#include "config/resource_type.h"
 #include "config/words.h"
 
 #include <errno.h>
@@ -144,90 +144,10 @@ static void build_arbiter(struct tree *t, const struct entry *e, struct config *
         set_words(t, e, "arbiter", e->title, &to);
 }
 
-/* Parses the title of an `address` resource. The resource is named after the canonical form of the address
- * (RFC 5952). */
-static void take_address(struct tree *t, const struct entry *e, struct config_resource *r)
-{
-        char text[IP_TEXT];
-
-        if (e->title && strchr(e->title, '/') && ip_parse_prefix(e->title, &r->ip, &r->prefix) == 0)
-                snprintf(r->name, sizeof(r->name), "%s/%u", ip_format(&r->ip, text), r->prefix);
-        else
-                tree_mistake(t, e->place,
-                             "'%s' is not an IP address with a prefix length; write, for example, address "
-                             "10.0.0.111/24 or 2001:db8::111/64",
-                             e->title ? e->title : "");
-}
-
-/* Parses the title of a `realserver` or `anycast` resource, which is a host address for the loopback interface. */
-static void take_virtual(struct tree *t, const struct entry *e, struct config_resource *r)
-{
-        char text[IP_TEXT];
-
-        if (!e->title || ip_parse(e->title, &r->ip) < 0) {
-                tree_mistake(t, e->place,
-                             "%s '%s' is not a valid IP address; write it without a prefix length, "
-                             "for example 10.0.0.111 or 2001:db8::111",
-                             e->word, e->title ? e->title : "");
-                return;
-        }
-        r->prefix = (uint8_t)(8 * ip_size(&r->ip));
-        text_copy(r->name, sizeof(r->name), ip_format(&r->ip, text));
-}
-
-static void take_unit(struct tree *t, const struct entry *e, struct config_resource *r)
-{
-        static const char *const types[] = {".service", ".target", ".socket", ".mount", ".timer", ".path"};
-        const char *title = e->title ? e->title : "";
-
-        if (!title[0] || strpbrk(title, "/ \t") || strlen(title) > sizeof(r->unit) - 10) {
-                tree_mistake(t, e->place,
-                             "'%s' is not a valid systemd unit name; write, for example, service nginx",
-                             title);
-                return;
-        }
-        if (strict() && (title[strlen(title) - 1] == '@' || strstr(title, "@.")))
-                tree_mistake(t, e->place,
-                             "service %s is a systemd template, which cannot be started; specify an "
-                             "instance, such as %.*s@main",
-                             title, (int)strcspn(title, "@"), title);
-        text_copy(r->unit, sizeof(r->unit), title);
-        for (size_t i = 0; i < COUNT(types); i++) {
-                size_t n = strlen(title), m = strlen(types[i]);
-                if (n > m && strcmp(title + n - m, types[i]) == 0)
-                        return;
-        }
-        snprintf(r->unit, sizeof(r->unit), "%.118s.service", title);
-}
-
-/* Stores the title of a `filesystem` or `mirror` section, which is a directory, as the resource's name.
- * Repeated and trailing slashes are removed. */
-static void take_point(struct tree *t, const struct entry *e, struct config_resource *r)
-{
-        const char *title = e->title ? e->title : "";
-        size_t n = 0;
-
-        if (title[0] != '/' || strstr(title, "/../") || strstr(title, "/./") ||
-            strlen(title) >= sizeof(r->name)) {
-                tree_mistake(t, e->place,
-                             "%s '%s' is not a valid directory; use an absolute path of at most %zu "
-                             "characters, without '.' or '..', as in %s",
-                             e->word, title, sizeof(r->name) - 1,
-                             r->kind == RESOURCE_MIRROR ? "mirror /srv/www { }"
-                                                        : "filesystem /srv/data { device = ... }");
-                return;
-        }
-        for (const char *c = title; *c; c++)
-                if (c[0] != '/' || (c[1] != '/' && c[1] != '\0'))
-                        r->name[n++] = *c;
-        r->name[n] = '\0';
-        if (n == 0)
-                text_copy(r->name, sizeof(r->name), "/");
-}
-
 static void build_resource(struct tree *t, const struct entry *e, enum resource_kind kind,
                            struct config_group *g, struct config *c)
 {
+        const struct resource_type *type = resource_types[kind];
         struct config_resource *r = &g->resource[g->resource_count];
         struct target to = {.object = r, .config = c};
 
@@ -240,26 +160,16 @@ static void build_resource(struct tree *t, const struct entry *e, enum resource_
         r->kind = kind;
         r->place = e->place;
         text_copy(r->name, sizeof(r->name), e->title ? e->title : "");
-        if (kind == RESOURCE_ADDRESS)
-                take_address(t, e, r);
-        else if (kind == RESOURCE_SERVICE)
-                take_unit(t, e, r);
-        else if (kind == RESOURCE_REALSERVER || kind == RESOURCE_ANYCAST)
-                take_virtual(t, e, r);
-        else if (kind == RESOURCE_FILESYSTEM || kind == RESOURCE_MIRROR)
-                take_point(t, e, r);
+        if (type->parse_title)
+                type->parse_title(t, e, r);
         else
                 take_name(t, e, r->name, NAME_SIZE);
-        if (kind == RESOURCE_DIRECTOR)
-                build_director(t, e, r, g, c);
+        if (type->build)
+                type->build(t, e, r, g, c);
         else
                 set_words(t, e, e->word, NULL, &to);
-        if (kind == RESOURCE_ADDRESS || kind == RESOURCE_DIRECTOR || kind == RESOURCE_REALSERVER)
-                r->start_timeout = r->stop_timeout = span_s(20);
-        if (kind == RESOURCE_ADDRESS && r->bgp.daemon && !r->device[0])
-                text_copy(r->device, sizeof(r->device), "lo");
-        if (r->provider.kind != PROVIDER_NONE)
-                r->start_timeout = r->provider.timeout;
+        if (type->finish)
+                type->finish(r);
         g->resource_count++;
 }
 
@@ -393,15 +303,15 @@ static void build_group(struct tree *t, const struct entry *e, struct config *c)
         build_checks(t, e, &g->check, &g->check_count, c);
         for (size_t i = 0; i < e->child_count && !tree_is_full(t); i++) {
                 const struct entry *child = e->child[i];
-                int kind = child->section ? resource_kind_of(child->word) : -1;
-                if (kind >= 0 && g->resource_count == RESOURCES_MAX) {
+                enum resource_kind kind = child->section ? resource_kind_of(child->word) : RESOURCE_NONE;
+                if (kind != RESOURCE_NONE && g->resource_count == RESOURCES_MAX) {
                         tree_mistake(t, child->place,
                                      "group %s has too many resources; the maximum is %d per group", g->name,
                                      RESOURCES_MAX);
                         break;
                 }
-                if (kind >= 0)
-                        build_resource(t, child, (enum resource_kind)kind, g, c);
+                if (kind != RESOURCE_NONE)
+                        build_resource(t, child, kind, g, c);
         }
         put_copy_first(g);
         if (!entry_find(e, "exclusive") && !g->everywhere && !config_copy(g) && ocf_data_of(g))

@@ -18,8 +18,6 @@ void complain_twice(struct tree *t, const struct entry *e, const char *name, str
 /* Reports an entry that `section` does not accept. */
 void complain_unknown(struct tree *t, const struct entry *section, const char *name, const char *kind,
                       const struct entry *e);
-/* Returns the enum resource_kind for a section keyword, or -1. */
-int resource_kind_of(const char *word);
 
 /* Defined in build.c. */
 /* Builds one check. Returns false if its type is unknown. */

@@ -5,6 +5,7 @@
 #include "config/build_inside.h"
 #include "config/characters.h"
 #include "config/ocf.h"
+#include "config/resource_type.h"
 #include "config/secret.h"
 
 #include <assert.h>
@@ -98,14 +99,6 @@ static const char *called(const struct entry *e, char *text, size_t size)
         return text;
 }
 
-int resource_kind_of(const char *word)
-{
-        for (int k = RESOURCE_ADDRESS; k < RESOURCE_KINDS; k++)
-                if (strcmp(resource_kind_name((enum resource_kind)k), word) == 0)
-                        return k;
-        return -1;
-}
-
 /* Returns the name of a section in which the entry would be valid, or NULL. */
 static const char *home_of(const char *section, const struct entry *e)
 {
@@ -116,7 +109,8 @@ static const char *home_of(const char *section, const struct entry *e)
         if (e->section && strcmp(section, "watch") == 0 && strcmp(e->word, "check") == 0)
                 return "service";
         if (e->section)
-                return resource_kind_of(e->word) >= 0 || strcmp(e->word, "check") == 0 ? "group" : NULL;
+                return resource_kind_of(e->word) != RESOURCE_NONE || strcmp(e->word, "check") == 0 ? "group"
+                                                                                                   : NULL;
         for (size_t i = 0; (w = word_at(i)); i++)
                 if (strcmp(w->name, e->word) == 0 && (!home || strncmp(w->section, section, n) == 0)) {
                         home = w->section;
@@ -170,6 +164,14 @@ void complain_unknown(struct tree *t, const struct entry *section, const char *n
                              e->word, advice);
 }
 
+/* Returns true if the section accepts settings that are not in the table. */
+static bool section_takes_parameters(const char *section)
+{
+        enum resource_kind kind = resource_kind_of(section);
+
+        return kind != RESOURCE_NONE && resource_types[kind]->add_parameter;
+}
+
 void set_words(struct tree *t, const struct entry *section, const char *name, const char *kind,
                const struct target *to)
 {
@@ -207,7 +209,7 @@ void set_words(struct tree *t, const struct entry *section, const char *name, co
                                      "%s is already set on line %d; remove one of the two settings", e->word,
                                      entry_find(section, e->word)->place.line);
                 else if (is_parameter && !w)
-                        parameter_take(t, e, to->object);
+                        resource_type_of(to->object)->add_parameter(t, e, to->object);
         }
 }
 

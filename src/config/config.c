@@ -11,6 +11,7 @@
 #include "config/number.h"
 #include "config/print_inside.h"
 #include "config/read.h"
+#include "config/resource_type.h"
 #include "config/strict.h"
 #include "config/words.h"
 
@@ -20,22 +21,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-static const char *const resource_kinds[] = {"address",    "service",    "process", "script",  "director",
-                                             "realserver", "postgresql", "mariadb", "ocf",     "filesystem",
-                                             "mirror",     "nfs",        "drbd",    "gluster", "anycast"};
 static const char *const arbiter_kinds[] = {"none", "ping", "disk", "fence", "witness", "etcd", "majority"};
 
 static const char *const alert_kinds[] = {"exec", "mail", "webhook", "mon", "journal"};
-
-const char *resource_kind_name(enum resource_kind kind)
-{
-        return resource_kinds[kind];
-}
-
-bool resource_kind_is_copy(enum resource_kind kind)
-{
-        return kind == RESOURCE_POSTGRESQL || kind == RESOURCE_MARIADB || kind == RESOURCE_DRBD;
-}
 
 const struct config_resource *config_copy(const struct config_group *g)
 {
@@ -136,7 +124,7 @@ static span reload_holds(const struct config *c)
 
         for (size_t g = 0; g < c->group_count; g++)
                 for (size_t r = 0; r < c->group[g].resource_count; r++) {
-                        const struct config_director *d = c->group[g].resource[r].director;
+                        const struct config_director *d = config_director_of(&c->group[g].resource[r]);
                         rows += d ? d->virtual_count : 0;
                         for (size_t p = 0; d && p < d->pool_count; p++)
                                 rows += d->pool[p].server_count;
@@ -261,43 +249,6 @@ int config_find_watched(const struct config *c, const char *text, int *ret_watch
         return service[n] && *ret_host < 0 ? -EINVAL : 0;
 }
 
-static void free_hooks(struct config_hooks *hooks)
-{
-        command_free(hooks->on_up);
-        command_free(hooks->on_down);
-}
-
-static void free_director(struct config_director *d)
-{
-        for (size_t i = 0; d && i < d->pool_count; i++) {
-                struct config_pool *p = &d->pool[i];
-                for (size_t k = 0; p->check && k < p->check_count; k++) {
-                        for (size_t j = 0; p->check[k].check && j < p->server_count; j++) {
-                                if (p->check[k].check[j])
-                                        check_done(p->check[k].check[j]);
-                                free(p->check[k].check[j]);
-                        }
-                        free(p->check[k].check);
-                        free(p->check[k].text);
-                }
-                for (size_t j = 0; j < p->server_count; j++)
-                        free_hooks(&p->server[j].hooks);
-                free_hooks(&p->all.hooks);
-                free(p->server);
-                free(p->check);
-        }
-        for (size_t i = 0; d && i < d->virtual_count; i++) {
-                command_free(d->virtual[i].pool);
-                free_hooks(&d->virtual[i].hooks);
-        }
-        if (d) {
-                command_free(d->ldirectord);
-                free(d->pool);
-                free(d->virtual);
-        }
-        free(d);
-}
-
 static void free_watch(struct config_watch *w)
 {
         for (size_t s = 0; w->service && s < w->service_count; s++) {
@@ -325,15 +276,8 @@ void config_free(struct config *c)
                 return;
         for (size_t g = 0; c->group && g < c->group_count; g++) {
                 struct config_group *group = &c->group[g];
-                for (size_t i = 0; group->resource && i < group->resource_count; i++) {
-                        command_free(group->resource[i].argv);
-                        command_free(group->resource[i].environment);
-                        command_free(group->resource[i].mirror.exclude);
-                        command_free(group->resource[i].mirror.on_change);
-                        free(group->resource[i].parameter_place);
-                        provider_free(&group->resource[i].provider);
-                        free_director(group->resource[i].director);
-                }
+                for (size_t i = 0; group->resource && i < group->resource_count; i++)
+                        config_resource_free(&group->resource[i]);
                 free(group->resource);
                 for (size_t i = 0; group->check && i < group->check_count; i++)
                         check_done(&group->check[i]);

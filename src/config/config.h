@@ -8,34 +8,17 @@
 
 #include "base/instant.h"
 #include "base/ip.h"
-#include "base/route.h"
-#include "config/bgp.h"
 #include "config/check.h"
-#include "config/director.h"
-#include "config/mirror.h"
+#include "config/maximums.h"
 #include "config/period.h"
-#include "config/provider.h"
+#include "config/resource.h"
 
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <stdio.h>
 
-#define NODES_MAX        16
-#define LINKS_MAX        8 /* Heartbeat links of all types together. */
-#define GROUPS_MAX       64
-#define TARGETS_MAX      8
-#define ROUTES_MAX       16
-#define RESOURCES_MAX    32   /* Per group. */
-#define FLOATING_MAX     1024 /* Virtual IPs per node, limited by the shared memory state. */
-#define CHECKS_MAX       8    /* Per group, node, pool or service. */
-#define CONFIG_FILES_MAX 64   /* The main file and its includes. */
-#define WATCHES_MAX      64
-#define HOSTS_MAX        256  /* Per watch. */
-#define SERVICES_MAX     16   /* Per watch. */
-#define WATCHED_MAX      4096 /* Pairs of a service and a host, in all watches. */
-#define ALERTS_MAX       16
-#define HAVEN_PORT       694 /* IANA ha-cluster/udp, also used by Heartbeat. */
+#define HAVEN_PORT 694 /* IANA ha-cluster/udp, also used by Heartbeat. */
 
 #define SERIAL_BAUD 115200
 /* One end of a serial line. */
@@ -109,151 +92,6 @@ struct config_arbiter {
         char **endpoint;                        /* For etcd: URLs. */
         char key_prefix[128];                   /* For etcd. */
         char ca[256], cert[256], cert_key[256]; /* For etcd: file names, or empty. */
-};
-
-enum resource_kind {
-        RESOURCE_ADDRESS,
-        RESOURCE_SERVICE,
-        RESOURCE_PROCESS,
-        RESOURCE_SCRIPT,
-        RESOURCE_DIRECTOR,
-        RESOURCE_REALSERVER,
-        /* PostgreSQL, MariaDB and DRBD are the replicated resources; see resource_kind_is_copy(). */
-        RESOURCE_POSTGRESQL,
-        RESOURCE_MARIADB,
-        RESOURCE_OCF,
-        RESOURCE_FILESYSTEM,
-        RESOURCE_MIRROR,
-        RESOURCE_NFS,
-        RESOURCE_DRBD,
-        RESOURCE_GLUSTER,
-        RESOURCE_ANYCAST,
-        RESOURCE_KINDS
-};
-
-/* SCRIPT_LSB calls /etc/init.d/NAME ACTION. SCRIPT_HEARTBEAT calls resource.d/NAME ARG... ACTION. */
-enum script_style { SCRIPT_LSB, SCRIPT_HEARTBEAT };
-
-/* The mechanism that keeps a presumably failed node from writing to a shared disk. */
-enum disk_guard {
-        /* A failover waits for proof, from the watchdog, fencing or an operator, that the node is off. */
-        DISK_GUARD_CLUSTER,
-        DISK_GUARD_RESERVATION, /* SCSI persistent reservations. */
-        DISK_GUARD_LEASE,       /* Like DISK_GUARD_CLUSTER, plus a disk heartbeat on another partition. */
-};
-
-enum replication_tls { REPLICATION_TLS_PREFER, REPLICATION_TLS_REQUIRE, REPLICATION_TLS_VERIFY };
-/* The client users that an NFS server maps to the user nobody. */
-enum nfs_squash { NFS_SQUASH_ROOT, NFS_SQUASH_ALL, NFS_SQUASH_NONE };
-
-/* A node that is named in a database's `asynchronous`, `delay` or `never-promote` setting. */
-struct config_replica {
-        char node[NAME_SIZE];
-        bool asynchronous;
-        bool never_promote;
-        span delay;
-};
-
-struct config_resource {
-        enum resource_kind kind;
-        char name[96]; /* The section's title: "10.0.0.111/24", "nginx" or "web". */
-        struct config_place place;
-        span start_timeout;
-        span stop_timeout;
-        span status_timeout;  /* Timeout of one status check. */
-        span status_interval; /* For script, 0 disables status checks. */
-        /* In a switchover, the new node may start the resource before the old node has stopped it. */
-        bool warm;
-
-        /* For `address` and `realserver` resources. The prefix of a `realserver` is always /32 or /128. */
-        struct ip ip;
-        uint8_t prefix;
-        char device[16]; /* Network interface; if empty, the interface in the address's subnet is used. */
-        struct ip verify[TARGETS_MAX];
-        size_t verify_count;
-        bool skip_probe;        /* probe = no: skip duplicate address detection. */
-        char label[16];         /* IPv4 label after "eth0:", or empty. */
-        struct ip broadcast;    /* IPv4; family 0 derives it from the prefix. */
-        span announce_interval; /* 0 disables periodic announcements. */
-        int announce_repeat;
-        uint8_t mac[6];                 /* The virtual MAC address; all zeros for none. */
-        struct route route[ROUTES_MAX]; /* Routes that move with the address and use it as source. */
-        size_t route_count;
-        int table; /* Routing table for these routes and for traffic from the address; 0 is the main table. */
-        struct config_provider provider; /* In a copy of this struct config_resource, only `kind` is set. */
-
-        /* For address and anycast. An anycast resource also uses `ip` and `prefix`. */
-        struct config_bgp bgp;
-
-        /* For service: the systemd unit, with ".service" appended if necessary. */
-        char unit[128];
-
-        /* For process: the program's absolute path and its arguments. For script: the path and the leading
-         * arguments. */
-        char **argv;
-        char user[32];       /* For process; empty means root. */
-        char directory[256]; /* For process: the working directory. */
-        char **environment;  /* For process: NAME=VALUE strings. */
-        span ready_after; /* For process: how long the process must have run before it counts as started. */
-        char stop_signal[12]; /* For process: a name such as "TERM". */
-        bool resumable;       /* For process: it gets no HAVEN_EPOCH, and may resume under a later epoch. */
-        enum script_style style;
-
-        struct config_director *director; /* NULL for other resource types. */
-
-        /* For postgresql and mariadb, which also use `user`. */
-        char data[256];     /* The data directory. */
-        int port;           /* 0 uses the server's configuration. For mirror: the primary's port. */
-        char settings[256]; /* The server's configuration file; if empty, derived from `data`. */
-        char programs[256]; /* Directory of the server's programs; if empty, found by version. */
-        enum replication_tls replication_tls;
-        char replication_ca[256];                 /* Trusted certificates for REPLICATION_TLS_VERIFY. */
-        struct config_replica replica[NODES_MAX]; /* Sorted by name; see config/replicas.h. */
-        size_t replica_count;
-        bool synchronous_strict;
-
-        /* For drbd, which also uses `data` (the DRBD device), `disk` (the backing device) and `port`. */
-        int link;  /* Which address of each node is used for replication, counting from 1. */
-        bool keep; /* Take a snapshot of diverged data before overwriting it. */
-
-        /* For ocf. `environment` holds the agent's parameters. A timeout or interval of 0 means that the
-         * value recommended by the agent is used. */
-        char agent[96];  /* For example "heartbeat:Filesystem". */
-        bool promotable; /* Runs on all nodes, and is promoted on the group's owner. */
-        int check_level; /* Depth of the monitor action: usually 0, 10 or 20. */
-        /* Name of an earlier resource in which this one runs, so that both stop together; or empty. */
-        char runs_in[96];
-        bool live_migration;
-        span migration_timeout;
-        struct config_place *parameter_place; /* Position of each parameter; NULL in a copy of this struct. */
-
-        /* For filesystem. `name` is the mount point. `argv` is a command that prints the LUKS key if `key` is
-         * empty. */
-        char disk[256];
-        char key[256];           /* LUKS key file. */
-        char fstype[32];         /* If empty, detected automatically. */
-        char mount_options[256]; /* For example "noatime,discard". */
-
-        /* For mirror. `name` is the directory, and `argv` lists the receivers that are not nodes. Also uses
-         * `port`. */
-        span loss;                   /* A replica that lags by more than this time may not take over. */
-        int64_t rate;                /* Bytes per second to each server; 0 for no limit. */
-        struct config_mirror mirror; /* The lists inside are NULL in a copy of this struct config_resource. */
-        enum disk_guard guard;
-        char lease[256]; /* The partition for DISK_GUARD_LEASE. */
-
-        /* For gluster. `name` is the volume, and `directory` is the mount point. `disk` is the brick, the
-         * local directory that stores this node's replica; if empty, its path is derived from the name. Also
-         * uses `mount_options`. */
-        bool names_only; /* The third replica stores only metadata. */
-
-        /* For nfs. `argv` lists the exports, and `environment` the allowed clients (all if empty). `ip` is
-         * the listening address (all if its family is 0), and `data` is the directory for the client recovery
-         * state. */
-        enum nfs_squash squash;
-        bool read_only;
-        bool nfsv3;
-        span client_lease;
 };
 
 /* The watchdog device of every node, which resets a node that keeps resources after it has lost the right to
@@ -625,9 +463,6 @@ span config_serial_time(const struct config *c, int baud);
 const char *config_link_name(const struct config *c, int link, int self, int node,
                              char name[static LINK_NAME]);
 
-const char *resource_kind_name(enum resource_kind kind);
-/* Returns true if the resource has a copy of its data on every node: one primary and its replicas. */
-bool resource_kind_is_copy(enum resource_kind kind);
 /* Returns the group's replicated resource, or NULL. A group has at most one. */
 const struct config_resource *config_copy(const struct config_group *g);
 /* Returns the group's first file system, or NULL. */

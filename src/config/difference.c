@@ -2,8 +2,8 @@
 #include "config/difference.h"
 
 #include "config/local.h"
-#include "config/ocf.h"
 #include "config/print_inside.h"
+#include "config/resource_type.h"
 #include "config/secret.h"
 
 #include <stdlib.h>
@@ -54,15 +54,15 @@ static struct target target_of(const void *object, const struct config *c)
 static int compare_resource(const struct config_resource *a, const struct config_resource *b, const char *who,
                             FILE *to)
 {
-        bool directors = a->director && b->director;
+        bool directors = a->kind == RESOURCE_DIRECTOR;
         struct target x = target_of(directors ? (const void *)a->director : a, NULL),
                       y = target_of(directors ? (const void *)b->director : b, NULL);
 
         int count = compare(resource_kind_name(a->kind), NULL, &x, &y, who, to);
 
-        if (a->kind == RESOURCE_OCF)
-                count += parameters_compare(a, b, who, to);
-        return directors ? count + compare_directors(a->director, b->director, who, to) : count;
+        if (resource_type_of(a)->compare_extra)
+                count += resource_type_of(a)->compare_extra(a, b, who, to);
+        return count;
 }
 
 bool config_resource_equal(const struct config_resource *a, const struct config_resource *b)

@@ -114,6 +114,6 @@ void digest(struct config *c)
         digest_members(c);
         for (size_t g = 0; g < c->group_count; g++)
                 for (size_t r = 0; r < c->group[g].resource_count; r++)
-                        if (c->group[g].resource[r].director)
-                                digest_director(c, c->group[g].resource[r].director);
+                        if (config_director_of(&c->group[g].resource[r]))
+                                digest_director(c, config_director_of(&c->group[g].resource[r]));
 }

@@ -3,21 +3,6 @@
 
 #include "base/text.h"
 
-enum freeze_method config_freeze_method(enum resource_kind kind)
-{
-        switch (kind) {
-        case RESOURCE_ADDRESS:
-        case RESOURCE_DIRECTOR:
-        case RESOURCE_REALSERVER: return FREEZE_BY_STOP;
-        case RESOURCE_PROCESS:
-        case RESOURCE_SERVICE: return FREEZE_BY_CGROUP;
-        case RESOURCE_POSTGRESQL:
-        case RESOURCE_MARIADB:
-        case RESOURCE_MIRROR: return FREEZE_NOT_NEEDED;
-        default: return FREEZE_IMPOSSIBLE;
-        }
-}
-
 /* Returns an obstacle that does not depend on one particular resource, or NULL. */
 static const char *group_obstacle(const struct config_group *g)
 {
@@ -25,7 +10,7 @@ static const char *group_obstacle(const struct config_group *g)
 
         for (size_t i = 0; i < g->resource_count; i++) {
                 has_address |= g->resource[i].kind == RESOURCE_ADDRESS;
-                has_server |= config_freeze_method(g->resource[i].kind) == FREEZE_BY_CGROUP;
+                has_server |= resource_type_of(&g->resource[i])->freeze == FREEZE_BY_CGROUP;
         }
         if (g->freeze_timeout.us == 0)
                 return "it has freeze-timeout = 0s";
@@ -43,7 +28,7 @@ static const char *group_obstacle(const struct config_group *g)
 bool config_freeze_obstacle(const struct config_group *g, char *text, size_t size)
 {
         for (size_t i = 0; i < g->resource_count; i++)
-                if (config_freeze_method(g->resource[i].kind) == FREEZE_IMPOSSIBLE) {
+                if (resource_type_of(&g->resource[i])->freeze == FREEZE_IMPOSSIBLE) {
                         text_format(text, size, "its resource %s is of type %s", g->resource[i].name,
                                     resource_kind_name(g->resource[i].kind));
                         return true;
@@ -73,7 +58,7 @@ bool config_relies_on_freezing(const struct config_group *g)
 bool config_group_uses_epoch(const struct config_group *g)
 {
         for (size_t i = 0; i < g->resource_count; i++)
-                if (g->resource[i].kind == RESOURCE_PROCESS && !g->resource[i].resumable)
+                if (g->resource[i].kind == RESOURCE_PROCESS && !g->resource[i].process.resumable)
                         return true;
         return false;
 }

@@ -3,20 +3,12 @@
 #pragma once
 
 #include "config/config.h"
+#include "config/resource_type.h"
 
 #define FREEZE_TIMEOUT_DEFAULT span_s(45) /* as in words_group.c */
 #define FREEZE_WEAK_ARBITER_TEXT                                                                             \
         "it has a database, and an arbiter of type ping or none cannot rule out split brain"
 
-/* What happens to a resource while its group is frozen. */
-enum freeze_method {
-        FREEZE_IMPOSSIBLE,
-        FREEZE_BY_STOP,   /* It attracts traffic and starts within milliseconds, so it is stopped. */
-        FREEZE_BY_CGROUP, /* The kernel stops scheduling its processes. */
-        FREEZE_NOT_NEEDED /* It keeps running, because replication copes with a former primary. */
-};
-
-enum freeze_method config_freeze_method(enum resource_kind kind);
 /* Returns whether the group is frozen when its node loses the lease. */
 bool config_group_freezes(const struct config_group *g);
 /* Returns whether the group's own settings or resources rule out freezing, and describes the cause in `text`. */

@@ -1,4 +1,4 @@
-/* The entry point of validation. This file covers timing, virtual IPs, groups, the arbiter, fence devices and
+/* The entry point of validation. This file covers timing, resources, groups, the arbiter, fence devices and
  * the web section, and calls the other judge_*.c files for the rest. */
 #include "config/judge.h"
 
@@ -11,14 +11,12 @@
 #include "config/judge_drbd.h"
 #include "config/judge_fence_targets.h"
 #include "config/judge_filesystems.h"
-#include "config/judge_gluster.h"
-#include "config/judge_mirrors.h"
 #include "config/judge_runs_in.h"
 #include "config/judge_watch.h"
 #include "config/local.h"
 #include "config/mac.h"
-#include "config/nfs.h"
 #include "config/ocf.h"
+#include "config/resource_type.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -107,150 +105,22 @@ static void judge_gate(struct tree *t, const struct config *c)
                              span_format(c->ungated_wait, wait), span_format(UNGATED_WAIT_LEAST, least));
 }
 
-/* Addresses. */
-
-static bool all_host_bits(const struct config_resource *r, uint8_t value)
-{
-        for (unsigned bit = r->prefix; bit < 32; bit++)
-                if (((r->ip.bytes[bit / 8] >> (7 - bit % 8)) & 1) != value)
-                        return false;
-        return true;
-}
-
-/* Validates the label and the routes of a virtual IP. */
-static void judge_belongings(struct tree *t, const struct config_resource *r)
-{
-        char text[IP_TEXT], route[ROUTE_TEXT];
-
-        ip_format(&r->ip, text);
-        if (r->label[0] && r->ip.family == AF_INET6)
-                tree_mistake(t, r->place,
-                             "address %s: Linux does not support labels on IPv6 addresses; remove the "
-                             "'label' setting",
-                             text);
-        else if (r->label[0] && strlen(r->device) + 1 + strlen(r->label) >= sizeof(r->label))
-                tree_mistake(t, r->place,
-                             "address %s: the label %s:%s exceeds the Linux limit of 15 characters; use a "
-                             "shorter label",
-                             text, r->device, r->label);
-        for (size_t i = 0; i < r->route_count; i++) {
-                const struct route *to = &r->route[i];
-                route_format(to, route);
-                if (to->to.family != r->ip.family)
-                        tree_mistake(
-                                t, r->place,
-                                "address %s: route \"%s\" is %s, but the virtual IP is not; use the same IP "
-                                "version for the route and the address",
-                                text, route, to->to.family == AF_INET ? "IPv4" : "IPv6");
-                else if (ip_equal(&to->via, &r->ip))
-                        tree_mistake(t, r->place,
-                                     "address %s: route \"%s\" uses the virtual IP itself as its gateway; "
-                                     "specify the address of the router",
-                                     text, route);
-                else if (to->via.family && !ip_is_link_local(&to->via) && r->prefix < 8 * ip_size(&r->ip) &&
-                         !ip_same_network(&to->via, &r->ip, r->prefix))
-                        tree_note(t, r->place,
-                                  "address %s: the gateway of route \"%s\" is outside the subnet of the "
-                                  "virtual IP; the route works only if the interface has another address in "
-                                  "the gateway's subnet",
-                                  text, route);
-        }
-}
-
-static void judge_floating(struct tree *t, const struct config *c, const struct config_resource *r)
-{
-        const char *why = address_unusable(&r->ip);
-        char text[IP_TEXT], target[IP_TEXT];
-
-        ip_format(&r->ip, text);
-        if (r->ip.family == AF_INET6 && ip_is_link_local(&r->ip))
-                why = r->device[0]
-                              ? NULL
-                              : "is link-local and therefore requires an interface; add device = INTERFACE";
-        judge_belongings(t, r);
-        if (why)
-                tree_mistake(t, r->place, "address %s %s", text, why);
-        else if (r->prefix == 0)
-                tree_mistake(t, r->place,
-                             "address %s/0: a prefix length of 0 covers all addresses; use the prefix length "
-                             "of the subnet, such as /%d",
-                             text, r->ip.family == AF_INET ? 24 : 64);
-        else if (r->ip.family == AF_INET && r->prefix < 31 && all_host_bits(r, 0))
-                tree_mistake(t, r->place,
-                             "address %s/%u is the network address of its subnet; use a host address", text,
-                             r->prefix);
-        else if (r->ip.family == AF_INET && r->prefix < 31 && all_host_bits(r, 1))
-                tree_mistake(t, r->place,
-                             "address %s/%u is the broadcast address of its subnet; use a host address", text,
-                             r->prefix);
-        for (size_t i = 0; i < r->verify_count; i++)
-                if (r->verify[i].family != r->ip.family)
-                        tree_mistake(
-                                t, r->place,
-                                "address %s: verify target %s is not %s; use a host with the same IP version on the same subnet",
-                                text, ip_format(&r->verify[i], target),
-                                r->ip.family == AF_INET ? "IPv4" : "IPv6");
-                else if (ip_equal(&r->verify[i], &r->ip))
-                        tree_mistake(
-                                t, r->place,
-                                "address %s: the 'verify' setting lists the virtual IP itself; use another host "
-                                "on the subnet, such as the router",
-                                text);
-        for (size_t n = 0; n < c->node_count; n++)
-                for (size_t l = 0; l < c->node[n].address_count; l++)
-                        if (ip_equal(&c->node[n].address[l], &r->ip))
-                                tree_mistake(t, r->place,
-                                             "address %s is the fixed address of node %s; a virtual IP must "
-                                             "be a separate, unused address",
-                                             text, c->node[n].name);
-}
-
-static void judge_realserver(struct tree *t, const struct config_resource *r)
-{
-        const char *why = r->ip.family ? address_unusable(&r->ip) : NULL;
-
-        if (why)
-                tree_mistake(t, r->place, "realserver %s %s", r->name, why);
-        if (r->ip.family == AF_INET6 && r->device[0])
-                tree_mistake(
-                        t, r->place,
-                        "realserver %s: the 'device' setting controls ARP and does not apply to IPv6; remove "
-                        "the setting",
-                        r->name);
-}
-
-static bool has_cgroup(enum resource_kind kind)
-{
-        return kind == RESOURCE_PROCESS || kind == RESOURCE_SCRIPT || kind == RESOURCE_OCF ||
-               kind == RESOURCE_FILESYSTEM || kind == RESOURCE_NFS || kind == RESOURCE_GLUSTER;
-}
+/* Resources. */
 
 /* Returns the reason why two resources conflict because they control the same underlying object, or NULL if
  * they do not conflict. */
 static const char *conflict(const struct config_group *g, const struct config_resource *r,
                             const struct config_group *og, const struct config_resource *o)
 {
-        bool both_run = r->kind != o->kind && has_cgroup(r->kind) && has_cgroup(o->kind);
+        bool both_run =
+                r->kind != o->kind && resource_type_of(r)->has_cgroup && resource_type_of(o)->has_cgroup;
 
         if (both_run && g == og && strcmp(r->name, o->name) == 0)
                 return "the two resources would share a cgroup, so stopping one would kill the other; rename "
                        "one of them";
-        if (r->kind != o->kind)
+        if (r->kind != o->kind || !resource_type_of(r)->conflict)
                 return NULL;
-        if (r->kind == RESOURCE_ADDRESS && r->ip.family && ip_equal(&o->ip, &r->ip))
-                return "a virtual IP can be active on only one node and must be defined only once; remove "
-                       "one of the two definitions";
-        if (r->kind == RESOURCE_REALSERVER && r->ip.family && ip_equal(&o->ip, &r->ip) &&
-            judge_share_a_node(g, og))
-                return "stopping either resource would remove the address that the other still needs; remove "
-                       "one of the two definitions";
-        if (r->kind == RESOURCE_SERVICE && strcmp(o->unit, r->unit) == 0 && judge_share_a_node(g, og))
-                return "both resources would start and stop the same systemd unit; remove one of the two "
-                       "definitions";
-        if (r->kind == RESOURCE_OCF && strcmp(o->name, r->name) == 0 && judge_share_a_node(g, og))
-                return "OCF agents store their state under the resource name, so the name must be unique; "
-                       "rename one of the two resources";
-        return NULL;
+        return resource_type_of(r)->conflict(r, o, judge_share_a_node(g, og));
 }
 
 /* Reports a conflict at the position of `r`, which must be the later of the two resources in the files. */
@@ -288,6 +158,21 @@ static void judge_doubles(struct tree *t, const struct config *c, size_t group, 
                         else if (why)
                                 report_conflict(t, r, og, o, why);
                 }
+}
+
+static void judge_resource(struct tree *t, const struct config *c, size_t group, size_t resource)
+{
+        const struct config_resource *r = &c->group[group].resource[resource];
+        const struct resource_type *type = resource_type_of(r);
+
+        /* Report errors in the title first. For an address, the type validates the title. For other
+         * resources, the only possible error in the title is a duplicate. */
+        if (!type->is_address)
+                judge_doubles(t, c, group, resource);
+        if (type->validate)
+                type->validate(t, c, r);
+        if (type->is_address)
+                judge_doubles(t, c, group, resource);
 }
 
 /* Groups. */
@@ -338,28 +223,15 @@ static void judge_group(struct tree *t, const struct config *c, size_t index)
                              "data or a replicated database, where split brain could damage data; remove the "
                              "setting",
                              g->name);
-        for (size_t i = 0; i < g->resource_count; i++) {
-                const struct config_resource *r = &g->resource[i];
-                if (r->kind == RESOURCE_ADDRESS && r->ip.family)
-                        judge_floating(t, c, r);
-                if (r->kind == RESOURCE_REALSERVER)
-                        judge_realserver(t, r);
-                judge_doubles(t, c, index, i);
-                if (r->kind == RESOURCE_SCRIPT && r->style == SCRIPT_LSB && r->argv && r->argv[0] &&
-                    r->argv[1])
-                        tree_mistake(t, r->place,
-                                     "script %s: an LSB script is called with the action as its only "
-                                     "argument; remove the arguments from 'command', or set style = "
-                                     "heartbeat if the script expects arguments before the action",
-                                     r->name);
-        }
+        for (size_t i = 0; i < g->resource_count; i++)
+                judge_resource(t, c, index, i);
         if (data && data->kind == RESOURCE_OCF && g->everywhere)
                 tree_note(t, data->place,
                           "ocf %s runs on all nodes of group %s at once; this is safe only if each node has "
                           "its own data or the resource supports concurrent access",
                           data->name, g->name);
         for (size_t i = 0; i < g->resource_count; i++)
-                if (g->resource[i].promotable && g->everywhere)
+                if (config_as_ocf(&g->resource[i])->promotable && g->everywhere)
                         tree_mistake(
                                 t, g->resource[i].place,
                                 "ocf %s: promotable = yes already runs the resource on all nodes of the group "
@@ -431,7 +303,7 @@ static void judge_arbiter(struct tree *t, const struct config *c)
                 for (size_t g = 0; g < c->group_count; g++)
                         for (size_t r = 0; r < c->group[g].resource_count; r++)
                                 if (c->group[g].resource[r].kind == RESOURCE_ADDRESS &&
-                                    ip_equal(&c->group[g].resource[r].ip, &a->target[i]))
+                                    ip_equal(&c->group[g].resource[r].address.ip, &a->target[i]))
                                         tree_mistake(t, a->place,
                                                      "arbiter: %s %s is a virtual IP of group %s; use a host "
                                                      "outside the cluster",
@@ -596,9 +468,9 @@ void judge(struct tree *t, const struct config *c)
         judge_copies(t, c);
         judge_filesystems(t, c);
         judge_drbd(t, c);
-        judge_mirrors(t, c);
-        judge_gluster(t, c);
-        judge_nfs(t, c);
+        for (size_t k = 0; k < resource_type_count; k++)
+                if (resource_types[k]->validate_all)
+                        resource_types[k]->validate_all(t, c);
         judge_runs_in(t, c);
         judge_company(t, c);
         judge_directors(t, c);

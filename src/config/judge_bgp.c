@@ -4,34 +4,35 @@
 #include "config/judge.h"
 #include "config/judge_company.h"
 #include "config/mac.h"
+#include "config/resource_type.h"
 
 /* Returns the name of a setting of the virtual IP that requires neighbors on its interface, or NULL. */
 static const char *lan_setting(const struct config_resource *r)
 {
-        return r->verify_count               ? "verify"
-               : r->route_count              ? "route"
-               : config_has_mac(r)           ? "mac"
-               : r->table                    ? "table"
-               : r->broadcast.family         ? "broadcast"
-               : r->announce_interval.us > 0 ? "announce-interval"
-                                             : NULL;
+        return r->address.verify_count               ? "verify"
+               : r->address.route_count              ? "route"
+               : config_has_mac(r)                   ? "mac"
+               : r->address.table                    ? "table"
+               : r->address.broadcast.family         ? "broadcast"
+               : r->address.announce_interval.us > 0 ? "announce-interval"
+                                                     : NULL;
 }
 
 static void judge_virtual_ip(struct tree *t, const struct config_resource *r)
 {
-        if (!r->bgp.daemon) {
-                if (r->bgp.socket[0] || r->bgp.sessions[0])
+        if (!r->address.bgp.daemon) {
+                if (r->address.bgp.socket[0] || r->address.bgp.sessions[0])
                         tree_mistake(t, r->place, "address %s: '%s' requires bgp = bird or bgp = frr",
-                                     r->name, r->bgp.socket[0] ? "bgp-socket" : "bgp-sessions");
+                                     r->name, r->address.bgp.socket[0] ? "bgp-socket" : "bgp-sessions");
                 return;
         }
-        if (r->prefix != 8 * ip_size(&r->ip))
+        if (r->address.prefix != 8 * ip_size(&r->address.ip))
                 tree_mistake(
                         t, r->place,
                         "address %s: BGP announces the virtual IP as a route to one host; use the prefix "
                         "length /%zu",
-                        r->name, 8 * ip_size(&r->ip));
-        if (strcmp(r->device, "lo") != 0)
+                        r->name, 8 * ip_size(&r->address.ip));
+        if (strcmp(r->address.device, "lo") != 0)
                 tree_mistake(t, r->place,
                              "address %s: a virtual IP with 'bgp' is added to the loopback interface; remove "
                              "the 'device' setting",
@@ -60,7 +61,7 @@ static const struct config_group *other_user(const struct config *c, const struc
                 for (const struct config_resource *o = og->resource; o < og->resource + og->resource_count;
                      o++) {
                         bool local = o->kind == RESOURCE_ANYCAST || o->kind == RESOURCE_REALSERVER;
-                        if (o != r && ip_equal(&o->ip, &r->ip) &&
+                        if (o != r && ip_equal(config_resource_ip(o), &r->anycast.ip) &&
                             (o->kind == RESOURCE_ADDRESS || (local && judge_share_a_node(g, og))))
                                 return og;
                 }
@@ -71,7 +72,7 @@ static void judge_anycast(struct tree *t, const struct config *c, const struct c
                           const struct config_resource *r)
 {
         const struct config_group *other = other_user(c, g, r);
-        const char *unusable = address_unusable(&r->ip);
+        const char *unusable = address_unusable(&r->anycast.ip);
 
         if (unusable)
                 tree_mistake(t, r->place, "anycast %s %s", r->name, unusable);
@@ -81,7 +82,7 @@ static void judge_anycast(struct tree *t, const struct config *c, const struct c
                         "anycast %s: an anycast address is active on several nodes at once; set everywhere "
                         "= yes in group %s, or use an 'address' resource for a virtual IP on one node",
                         r->name, g->name);
-        if (is_node_address(c, &r->ip))
+        if (is_node_address(c, &r->anycast.ip))
                 tree_mistake(t, r->place, "anycast %s is the address of a node; use an address of its own",
                              r->name);
         if (other)
@@ -97,9 +98,9 @@ void judge_bgp(struct tree *t, const struct config *c)
         for (const struct config_group *g = c->group; g < c->group + c->group_count; g++)
                 for (const struct config_resource *r = g->resource; r < g->resource + g->resource_count;
                      r++) {
-                        if (!r->ip.family)
+                        if (!config_resource_ip(r)->family)
                                 continue;
-                        if (r->bgp.daemon && ip_is_link_local(&r->ip))
+                        if (config_resource_bgp(r)->daemon && ip_is_link_local(config_resource_ip(r)))
                                 tree_mistake(t, r->place,
                                              "%s %s is link-local, so routers do not forward packets to it; "
                                              "use a routable address",

@@ -3,6 +3,7 @@
 
 #include "config/judge_company.h"
 #include "config/judge_replicas.h"
+#include "config/resource_type.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -71,7 +72,8 @@ static void judge_nodes(struct tree *t, const struct config *c, const struct con
                         t, copy->place,
                         "%s %s has only one node, so its data is not replicated; add a second node to the group's 'nodes' setting",
                         kind, copy->name);
-        if (copy->kind == RESOURCE_MARIADB && g->node_count > MARIADB_SET + copy->replica_count)
+        if (copy->kind == RESOURCE_MARIADB &&
+            g->node_count > MARIADB_SET + config_as_database(copy)->replica_count)
                 tree_note(t, copy->place,
                           "mariadb %s: a write is acknowledged once two of the %zu nodes have it: the "
                           "primary and one synchronous replica. The other replicas are asynchronous. If "
@@ -83,14 +85,14 @@ static void judge_nodes(struct tree *t, const struct config *c, const struct con
 static void judge_tls(struct tree *t, const struct config_resource *copy)
 {
         const char *kind = resource_kind_name(copy->kind);
-        bool verifies = copy->replication_tls == REPLICATION_TLS_VERIFY;
+        bool verifies = config_as_database(copy)->replication_tls == REPLICATION_TLS_VERIFY;
 
-        if (verifies && !copy->replication_ca[0])
+        if (verifies && !config_as_database(copy)->replication_ca[0])
                 tree_mistake(
                         t, copy->place,
                         "%s %s: replication-tls = verify requires trusted CA certificates; set 'replication-ca' to the file that contains them",
                         kind, copy->name);
-        if (!verifies && copy->replication_ca[0])
+        if (!verifies && config_as_database(copy)->replication_ca[0])
                 tree_mistake(
                         t, copy->place,
                         "%s %s: replication-ca has no effect without replication-tls = verify; add that setting, or remove replication-ca",
@@ -142,8 +144,8 @@ static bool same_directory(const char *a, const char *b)
  * configuration file. */
 static bool same_port_unsaid(const struct config_resource *a, const struct config_resource *b)
 {
-        return a->kind == RESOURCE_MARIADB && b->kind == RESOURCE_MARIADB && !a->port && !b->port &&
-               strcmp(a->settings, b->settings) == 0;
+        return a->kind == RESOURCE_MARIADB && b->kind == RESOURCE_MARIADB && !a->database.port &&
+               !b->database.port && strcmp(a->database.config_file, b->database.config_file) == 0;
 }
 
 static void judge_pair(struct tree *t, const struct config_group *g, const struct config_resource *copy,
@@ -155,14 +157,17 @@ static void judge_pair(struct tree *t, const struct config_group *g, const struc
         tree_place(t, copy->place.file, other->place, place);
         if (!judge_share_a_node(g, og))
                 return;
-        if (copy->data[0] && other->data[0] && same_directory(copy->data, other->data))
+        if (config_copy_path(copy)[0] && config_copy_path(other)[0] &&
+            same_directory(config_copy_path(copy), config_copy_path(other)))
                 tree_mistake(t, copy->place,
                              "%s %s: %s is already used by %s %s on %s; choose a different path", kind,
-                             copy->name, copy->data, resource_kind_name(other->kind), other->name, place);
-        else if (copy->port && copy->port == other->port)
+                             copy->name, config_copy_path(copy), resource_kind_name(other->kind), other->name,
+                             place);
+        else if (config_copy_port(copy) && config_copy_port(copy) == config_copy_port(other))
                 tree_mistake(t, copy->place,
                              "%s %s: port %d is already used by %s %s on %s; choose a different port", kind,
-                             copy->name, copy->port, resource_kind_name(other->kind), other->name, place);
+                             copy->name, config_copy_port(copy), resource_kind_name(other->kind), other->name,
+                             place);
         else if (same_port_unsaid(copy, other))
                 tree_mistake(t, copy->place,
                              "mariadb %s would use the same port as mariadb %s on %s; set port = 3307 or "
@@ -182,7 +187,7 @@ static bool starts(const char *unit, const struct config_resource *copy)
                         return true;
         if (copy->kind != RESOURCE_POSTGRESQL)
                 return false;
-        if (sscanf(copy->data, "/var/lib/postgresql/%15[^/]/%63[^/]", version, name) == 2) {
+        if (sscanf(config_copy_path(copy), "/var/lib/postgresql/%15[^/]/%63[^/]", version, name) == 2) {
                 snprintf(own, sizeof(own), "postgresql@%s-%s.service", version, name);
                 if (strcmp(unit, own) == 0)
                         return true;
@@ -197,7 +202,7 @@ static const struct config_resource *started_by(const struct config *c, const st
 {
         for (size_t i = 0; i < c->group_count; i++) {
                 const struct config_resource *copy = config_copy(&c->group[i]);
-                if (copy && starts(service->unit, copy) && judge_share_a_node(g, &c->group[i]))
+                if (copy && starts(service->service.unit, copy) && judge_share_a_node(g, &c->group[i]))
                         return copy;
         }
         return NULL;

@@ -219,7 +219,7 @@ static void judge_against(struct tree *t, const struct config_director *d, size_
 
 static void judge_director(struct tree *t, const struct config *c, size_t group, size_t resource)
 {
-        const struct config_director *d = c->group[group].resource[resource].director;
+        const struct config_director *d = config_director_of(&c->group[group].resource[resource]);
 
         if (d->backend == BACKEND_NFT && d->sync_interface[0])
                 tree_mistake(
@@ -241,8 +241,8 @@ static void judge_director(struct tree *t, const struct config *c, size_t group,
                 judge_virtual(t, d, &d->virtual[i]);
                 for (size_t g = 0; g <= group; g++)
                         for (size_t r = 0; r < (g < group ? c->group[g].resource_count : resource); r++)
-                                if (c->group[g].resource[r].director)
-                                        judge_against(t, c->group[g].resource[r].director,
+                                if (config_director_of(&c->group[g].resource[r]))
+                                        judge_against(t, config_director_of(&c->group[g].resource[r]),
                                                       c->group[g].resource[r].director->virtual_count,
                                                       &d->virtual[i]);
                 judge_against(t, d, i, &d->virtual[i]);
@@ -261,7 +261,7 @@ static void judge_alone(struct tree *t, const struct config *c)
         for (size_t g = 0; g < c->group_count; g++)
                 for (size_t i = 0; i < c->group[g].resource_count; i++) {
                         const struct config_resource *r = &c->group[g].resource[i];
-                        if (!r->director)
+                        if (r->kind != RESOURCE_DIRECTOR)
                                 continue;
                         if (first && (sweep || r->director->sweep))
                                 tree_mistake(
@@ -286,7 +286,7 @@ void judge_directors(struct tree *t, const struct config *c)
 {
         for (size_t g = 0; g < c->group_count; g++)
                 for (size_t r = 0; r < c->group[g].resource_count; r++)
-                        if (c->group[g].resource[r].director)
+                        if (config_director_of(&c->group[g].resource[r]))
                                 judge_director(t, c, g, r);
         judge_alone(t, c);
 }

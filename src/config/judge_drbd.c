@@ -21,16 +21,16 @@ static void judge_words(struct tree *t, const struct config_resource *r)
         unsigned minor;
         char end;
 
-        if (sscanf(r->data, "/dev/drbd%7u%c", &minor, &end) != 1 || minor >= 1U << 20)
+        if (sscanf(r->drbd.device, "/dev/drbd%7u%c", &minor, &end) != 1 || minor >= 1U << 20)
                 tree_mistake(
                         t, r->place,
                         "drbd %s: device '%s' is not a DRBD device; use /dev/drbdN, for example /dev/drbd0",
-                        r->name, r->data);
-        if (strncmp(r->disk, "/dev/drbd", 9) == 0)
+                        r->name, r->drbd.device);
+        if (strncmp(r->drbd.disk, "/dev/drbd", 9) == 0)
                 tree_mistake(
                         t, r->place,
                         "drbd %s: 'disk' must be the backing partition or volume of %s, such as /dev/sdb1, and not a DRBD device",
-                        r->name, r->data);
+                        r->name, r->drbd.device);
         if (strcmp(r->name, "all") == 0)
                 tree_mistake(t, r->place,
                              "drbd all: the DRBD tools reserve the name 'all'; choose a different name");
@@ -43,7 +43,7 @@ static void judge_nodes(struct tree *t, const struct config *c, const struct con
                 tree_mistake(t, r->place,
                              "drbd %s: DRBD requires two nodes, but group %s has only one; add a second "
                              "node, or mount %s directly",
-                             r->name, g->name, r->disk);
+                             r->name, g->name, r->drbd.disk);
         if (g->node_count > PAIR)
                 tree_mistake(
                         t, r->place,
@@ -52,20 +52,20 @@ static void judge_nodes(struct tree *t, const struct config *c, const struct con
                         r->name, g->name, g->node_count, c->node[g->node[PAIR]].name);
         for (size_t i = 0; i < g->node_count; i++) {
                 const struct config_node *n = &c->node[g->node[i]];
-                if (r->link > 1 && (size_t)r->link > n->address_count)
+                if (r->drbd.link > 1 && (size_t)r->drbd.link > n->address_count)
                         tree_mistake(
                                 t, r->place,
                                 "drbd %s: link = %d, but the address list of node %s has only %zu address%s; "
                                 "choose a lower link number or add an address to the node",
-                                r->name, r->link, n->name, n->address_count,
+                                r->name, r->drbd.link, n->name, n->address_count,
                                 n->address_count == 1 ? "" : "es");
-                else if (r->link > 1 && n->address[r->link - 1].family == AF_INET6 &&
-                         ip_is_link_local(&n->address[r->link - 1]))
+                else if (r->drbd.link > 1 && n->address[r->drbd.link - 1].family == AF_INET6 &&
+                         ip_is_link_local(&n->address[r->drbd.link - 1]))
                         tree_mistake(
                                 t, r->place,
                                 "drbd %s: link = %d selects a link-local address of node %s, which DRBD cannot "
                                 "use; set 'link' to the position of another address in the node's 'address' list",
-                                r->name, r->link, n->name);
+                                r->name, r->drbd.link, n->name);
         }
 }
 
@@ -74,24 +74,24 @@ static void judge_nodes(struct tree *t, const struct config *c, const struct con
 static void judge_filesystem(struct tree *t, const struct config_group *g, const struct config_resource *r,
                              const struct config_group *og, const struct config_resource *o)
 {
-        if (!o->disk[0])
+        if (!o->filesystem.device[0])
                 return;
-        if (strcmp(o->disk, r->disk) == 0 && judge_share_a_node(g, og))
+        if (strcmp(o->filesystem.device, r->drbd.disk) == 0 && judge_share_a_node(g, og))
                 tree_mistake(t, o->place,
                              "filesystem %s: %s is the backing disk of drbd %s, so writes to it would not be "
                              "replicated; use device = %s",
-                             o->name, o->disk, r->name, r->data);
-        else if (g != og && strcmp(o->disk, r->data) == 0 && judge_share_a_node(g, og))
+                             o->name, o->filesystem.device, r->name, r->drbd.device);
+        else if (g != og && strcmp(o->filesystem.device, r->drbd.device) == 0 && judge_share_a_node(g, og))
                 tree_mistake(t, o->place,
                              "filesystem %s: %s is writable only on the primary of drbd %s; move the "
                              "filesystem to group %s",
-                             o->name, o->disk, r->name, g->name);
-        else if (g == og && strcmp(o->disk, r->data) != 0)
+                             o->name, o->filesystem.device, r->name, g->name);
+        else if (g == og && strcmp(o->filesystem.device, r->drbd.device) != 0)
                 tree_mistake(t, o->place,
                              "filesystem %s: %s is not the device of drbd %s in the same group; use device = "
                              "%s, or move the filesystem to a separate group",
-                             o->name, o->disk, r->name, r->data);
-        else if (g == og && o->guard != DISK_GUARD_CLUSTER)
+                             o->name, o->filesystem.device, r->name, r->drbd.device);
+        else if (g == og && o->filesystem.guard != DISK_GUARD_CLUSTER)
                 tree_mistake(t, o->place,
                              "filesystem %s: the 'guard' setting applies only to shared disks, but drbd %s "
                              "uses a separate disk on each node; remove 'guard'",
@@ -111,10 +111,10 @@ static void judge_other(struct tree *t, const struct config_group *g, const stru
                              "drbd %s is already defined in group %s on %s; DRBD resource names must be "
                              "unique, so rename one of them",
                              r->name, og->name, place);
-        if (r->disk[0] && strcmp(r->disk, o->disk) == 0)
+        if (r->drbd.disk[0] && strcmp(r->drbd.disk, o->drbd.disk) == 0)
                 tree_mistake(t, r->place,
                              "drbd %s: disk %s is already used by drbd %s on %s; choose a different disk",
-                             r->name, r->disk, o->name, place);
+                             r->name, r->drbd.disk, o->name, place);
 }
 
 static void judge_one(struct tree *t, const struct config *c, size_t group, const struct config_resource *r)

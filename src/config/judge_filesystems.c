@@ -94,36 +94,36 @@ static void judge_words(struct tree *t, const struct config_resource *r)
                 tree_mistake(t, r->place,
                              "filesystem /: cannot mount over the root file system; use a directory such as "
                              "/srv/data");
-        if (r->guard == DISK_GUARD_LEASE && !r->lease[0])
+        if (r->filesystem.guard == DISK_GUARD_LEASE && !r->filesystem.lease[0])
                 tree_mistake(t, r->place,
                              "filesystem %s: guard = lease requires a small shared partition, on which the "
                              "active node writes a disk heartbeat; add lease = /dev/disk/by-id/...",
                              r->name);
-        else if (r->guard != DISK_GUARD_LEASE && r->lease[0])
+        else if (r->filesystem.guard != DISK_GUARD_LEASE && r->filesystem.lease[0])
                 tree_mistake(
                         t, r->place,
                         "filesystem %s: the 'lease' setting (a partition for disk heartbeats) is used only with guard = lease; add guard = lease, or remove 'lease'",
                         r->name);
-        if (r->lease[0] && strcmp(r->lease, r->disk) == 0)
+        if (r->filesystem.lease[0] && strcmp(r->filesystem.lease, r->filesystem.device) == 0)
                 tree_mistake(
                         t, r->place,
                         "filesystem %s: 'lease' and 'device' name the same device; the disk heartbeat would "
                         "overwrite the file system, so use a separate partition for 'lease'",
                         r->name);
-        if (r->key[0] && r->argv)
+        if (r->filesystem.key[0] && r->filesystem.key_command)
                 tree_mistake(t, r->place,
                              "filesystem %s: both 'key' and 'key-command' are set; remove one of them",
                              r->name);
         for (size_t i = 0; i < COUNT(shared); i++)
-                if (strcmp(r->fstype, shared[i]) == 0)
+                if (strcmp(r->filesystem.fstype, shared[i]) == 0)
                         tree_mistake(
                                 t, r->place,
                                 "filesystem %s: type %s is not supported, because a filesystem section is only "
                                 "for disk file systems that one node mounts at a time; mount the file system "
                                 "through /etc/fstab, or use ocf NAME { agent = heartbeat:Filesystem }",
-                                r->name, r->fstype);
+                                r->name, r->filesystem.fstype);
         for (size_t i = 0; i < COUNT(wrong); i++)
-                if (text_has_word(r->mount_options, wrong[i][0]))
+                if (text_has_word(r->filesystem.mount_options, wrong[i][0]))
                         tree_mistake(t, r->place,
                                      "filesystem %s: the mount option %s is not allowed, because %s; remove "
                                      "the option from the 'options' setting",
@@ -139,25 +139,27 @@ static void judge_pair(struct tree *t, const struct config_group *og, const stru
         char place[PLACE_TEXT];
 
         tree_place(t, r->place.file, o->place, place);
-        if (r->disk[0] && strcmp(o->disk, r->disk) == 0)
+        if (r->filesystem.device[0] && strcmp(o->filesystem.device, r->filesystem.device) == 0)
                 tree_mistake(t, r->place,
                              "filesystem %s: device %s is already used by filesystem %s in group %s on %s; "
                              "choose a different device",
-                             r->name, r->disk, o->name, og->name, place);
-        else if (r->lease[0] && (strcmp(o->lease, r->lease) == 0 || strcmp(o->disk, r->lease) == 0))
+                             r->name, r->filesystem.device, o->name, og->name, place);
+        else if (r->filesystem.lease[0] && (strcmp(o->filesystem.lease, r->filesystem.lease) == 0 ||
+                                            strcmp(o->filesystem.device, r->filesystem.lease) == 0))
                 tree_mistake(t, r->place,
                              "filesystem %s: the disk heartbeat partition (lease = %s) is already used by "
                              "filesystem %s in group %s on %s; choose a different partition",
-                             r->name, r->lease, o->name, og->name, place);
-        else if (strict() && o->lease[0] && strcmp(o->lease, r->disk) == 0)
+                             r->name, r->filesystem.lease, o->name, og->name, place);
+        else if (strict() && o->filesystem.lease[0] && strcmp(o->filesystem.lease, r->filesystem.device) == 0)
                 tree_mistake(t, r->place,
                              "filesystem %s: device %s is already the disk heartbeat partition ('lease') of "
                              "filesystem %s in group %s, defined on %s; choose a different device",
-                             r->name, r->disk, o->name, og->name, place);
-        else if (g != og && config_volume_group(r->disk) &&
+                             r->name, r->filesystem.device, o->name, og->name, place);
+        else if (g != og && config_volume_group(r->filesystem.device) &&
                  /* Skip names in /dev/mapper, which may be multipath disks rather than LVM volumes. */
-                 strncmp(r->disk, "/dev/mapper/", 12) != 0 &&
-                 strncmp(o->disk, r->disk, config_volume_group(r->disk)) == 0)
+                 strncmp(r->filesystem.device, "/dev/mapper/", 12) != 0 &&
+                 strncmp(o->filesystem.device, r->filesystem.device,
+                         config_volume_group(r->filesystem.device)) == 0)
                 tree_note(
                         t, r->place,
                         "filesystem %s shares an LVM volume group with filesystem %s in group %s, but a volume group "

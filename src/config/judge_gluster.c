@@ -26,7 +26,7 @@ static void judge_one(struct tree *t, const struct config *c, const struct confi
                         t, r->place,
                         "gluster %s: a GlusterFS volume name cannot contain '.'; choose a different name",
                         r->name);
-        if (strpbrk(r->disk, " ,:") || strpbrk(r->directory, " ,:"))
+        if (strpbrk(r->gluster.brick, " ,:") || strpbrk(r->gluster.mount_point, " ,:"))
                 tree_mistake(t, r->place,
                              "gluster %s: the mount and brick paths cannot contain spaces, commas or colons; "
                              "choose different paths",
@@ -60,8 +60,8 @@ static void judge_pair(struct tree *t, const struct config_group *og, const stru
                              r->name, og->name);
         if (!judge_share_a_node(og, g))
                 return;
-        judge_path(t, o, r, "mount", o->directory, r->directory);
-        judge_path(t, o, r, "brick", o->disk, r->disk);
+        judge_path(t, o, r, "mount", o->gluster.mount_point, r->gluster.mount_point);
+        judge_path(t, o, r, "brick", o->gluster.brick, r->gluster.brick);
 }
 
 void judge_gluster(struct tree *t, const struct config *c)

@@ -29,11 +29,11 @@ static void judge_resource(struct tree *t, const struct config *c, const struct 
 {
         const char *provider = moving_provider(c, g);
 
-        if (r->promotable || g->everywhere)
+        if (config_as_ocf(r)->promotable || g->everywhere)
                 tree_mistake(
                         t, r->place,
                         "ocf %s: a resource that runs on all nodes cannot be migrated; remove 'live-migration' or '%s'",
-                        r->name, r->promotable ? "promotable" : "everywhere");
+                        r->name, config_as_ocf(r)->promotable ? "promotable" : "everywhere");
         else if (g->resource_count > 1)
                 tree_mistake(
                         t, r->place,
@@ -54,6 +54,6 @@ static void judge_resource(struct tree *t, const struct config *c, const struct 
 void judge_migration(struct tree *t, const struct config *c, const struct config_group *g)
 {
         for (size_t i = 0; i < g->resource_count; i++)
-                if (g->resource[i].live_migration)
+                if (config_as_ocf(&g->resource[i])->live_migration)
                         judge_resource(t, c, g, &g->resource[i]);
 }

@@ -29,7 +29,7 @@ static bool is_the_systems(const char *path)
 static void judge_one(struct tree *t, const struct config *c, const struct config_group *g,
                       const struct config_resource *r)
 {
-        bool travels = g->node_count > 1 || (r->argv && r->argv[0]);
+        bool travels = g->node_count > 1 || (r->mirror.receivers && r->mirror.receivers[0]);
 
         if (is_the_systems(r->name))
                 tree_mistake(t, r->place,
@@ -41,12 +41,12 @@ static void judge_one(struct tree *t, const struct config *c, const struct confi
                         t, r->place,
                         "mirror %s: a mirrored directory is writable on only one node at a time, but group %s runs on all of its nodes (everywhere = yes); move the mirror to a separate group",
                         r->name, g->name);
-        if (r->rate > 0 && r->rate < RATE_LEAST)
+        if (r->mirror.rate > 0 && r->mirror.rate < RATE_LEAST)
                 tree_mistake(
                         t, r->place,
                         "mirror %s: rate = %lld bytes per second is too low; the minimum is 10K. For two megabytes per second, write rate = 2M",
-                        r->name, (long long)r->rate);
-        for (char **name = r->argv; name && *name; name++)
+                        r->name, (long long)r->mirror.rate);
+        for (char **name = r->mirror.receivers; name && *name; name++)
                 if (config_find_host(c, *name) >= 0)
                         tree_mistake(
                                 t, r->place,

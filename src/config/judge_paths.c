@@ -68,13 +68,9 @@ static void collect(struct paths *all, const struct config *c, size_t group, siz
 
         if (config_mount_point(r, text))
                 add(all, mount, text);
-        if (r->kind == RESOURCE_GLUSTER) {
-                text_format(text, sizeof(text), "/var/lib/gluster/%s", r->name);
-                add(all, data, r->disk[0] ? r->disk : text);
-        } else if (r->kind == RESOURCE_MIRROR) {
-                add(all, data, r->name);
-        } else if (r->kind == RESOURCE_POSTGRESQL || r->kind == RESOURCE_MARIADB) {
-                add(all, data, r->data);
+        if (resource_type_of(r)->data_directory) {
+                resource_type_of(r)->data_directory(r, text);
+                add(all, data, text);
         }
 }
 
@@ -157,7 +153,7 @@ static void judge_between_groups(struct tree *t, const struct config *c, const s
         if (!judge_share_a_node(og, ig) || (!inner->all_nodes && are_apart(s, outer->group, inner->group)))
                 return;
         if (same && (outer < inner || (r->kind == RESOURCE_GLUSTER && inner->resource->kind == r->kind &&
-                                       r->directory[0] && inner->resource->directory[0])))
+                                       r->gluster.mount_point[0] && inner->resource->gluster.mount_point[0])))
                 return; /* Report each conflict only once. */
         if (!same && is_mounted_first(c, s, outer, inner))
                 return;

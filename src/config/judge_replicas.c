@@ -10,8 +10,8 @@
 static void judge_members(struct tree *t, const struct config *c, const struct config_group *g,
                           const struct config_resource *database)
 {
-        for (size_t i = 0; i < database->replica_count; i++) {
-                const struct config_replica *e = &database->replica[i];
+        for (size_t i = 0; i < config_as_database(database)->replica_count; i++) {
+                const struct config_replica *e = &config_as_database(database)->replica[i];
 
                 if (!memchr(g->node, config_find_node(c, e->node), g->node_count))
                         tree_mistake(
@@ -64,7 +64,7 @@ void judge_replicas(struct tree *t, const struct config *c, const struct config_
                         "%s %s: no node of group %s could be the primary; remove at least one node from the "
                         "settings 'asynchronous', 'delay' and 'never-promote'",
                         kind, database->name, g->name);
-        else if (database->synchronous_strict && synchronous < 2)
+        else if (config_as_database(database)->synchronous_strict && synchronous < 2)
                 tree_mistake(
                         t, database->place,
                         "%s %s: with synchronous-strict = yes, no commit could ever complete, because group %s has "

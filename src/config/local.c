@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "config/judge.h"
+#include "config/resource_type.h"
 
 #include <errno.h>
 #include <fnmatch.h>
@@ -133,8 +134,10 @@ void config_localize(struct config *c, const char *node)
                 struct config_group *g = &c->group[i];
                 localize_checks(n, g->check, g->check_count);
                 for (size_t k = 0; k < g->resource_count; k++) {
-                        localize_name(n, g->resource[k].device);
-                        if (g->resource[k].director)
+                        size_t offset = resource_type_of(&g->resource[k])->interface_offset;
+                        if (offset)
+                                localize_name(n, (char *)&g->resource[k] + offset);
+                        if (config_director_of(&g->resource[k]))
                                 localize_name(n, g->resource[k].director->sync_interface);
                 }
         }
@@ -169,7 +172,7 @@ static void validate_addresses(struct tree *t, const struct config_node *n)
 
 static void validate_resource(struct tree *t, const struct config_node *n, const struct config_resource *r)
 {
-        const char *device = config_interface(n, r->device);
+        const char *device = config_interface(n, config_resource_interface(r));
         char text[IP_TEXT];
 
         if (r->kind == RESOURCE_GLUSTER && n->local_count > 0 && !ip_equal(&n->local[0], &n->address[0]))
@@ -180,18 +183,19 @@ static void validate_resource(struct tree *t, const struct config_node *n, const
                         r->name, n->name);
         if (r->kind != RESOURCE_ADDRESS)
                 return;
-        ip_format(&r->ip, text);
+        ip_format(&r->address.ip, text);
         for (size_t i = 0; i < n->local_count; i++)
-                if (ip_equal(&n->local[i], &r->ip) && !ip_equal(&n->address[i], &r->ip))
+                if (ip_equal(&n->local[i], &r->address.ip) && !ip_equal(&n->address[i], &r->address.ip))
                         tree_mistake(t, r->place,
                                      "address %s is the local address of node %s; a virtual IP must be a "
                                      "separate, unused address",
                                      text, n->name);
-        if (device != r->device && r->label[0] && strlen(device) + 1 + strlen(r->label) >= IFNAMSIZ)
+        if (device != r->address.device && r->address.label[0] &&
+            strlen(device) + 1 + strlen(r->address.label) >= IFNAMSIZ)
                 tree_mistake(t, r->place,
                              "address %s: on node %s, the label %s:%s exceeds the Linux limit of 15 "
                              "characters; use a shorter label",
-                             text, n->name, device, r->label);
+                             text, n->name, device, r->address.label);
 }
 
 void config_validate_local(struct tree *t, const struct config *c)

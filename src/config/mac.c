@@ -14,7 +14,7 @@ static const uint8_t no_mac[MAC_SIZE];
 
 bool config_has_mac(const struct config_resource *r)
 {
-        return memcmp(r->mac, no_mac, MAC_SIZE) != 0;
+        return memcmp(config_as_address(r)->mac, no_mac, MAC_SIZE) != 0;
 }
 
 static int mac_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
@@ -55,9 +55,10 @@ static const struct config_group *other_user(const struct config *c, const struc
 {
         for (const struct config_group *o = c->group; o < g; o++)
                 for (size_t i = 0; i < o->resource_count; i++) {
-                        const struct config_resource *x = &o->resource[i];
-                        if (memcmp(x->mac, r->mac, MAC_SIZE) == 0 &&
-                            (!x->device[0] || !r->device[0] || strcmp(x->device, r->device) == 0))
+                        const struct config_address_resource *x = config_as_address(&o->resource[i]);
+                        if (memcmp(x->mac, r->address.mac, MAC_SIZE) == 0 &&
+                            (!x->device[0] || !r->address.device[0] ||
+                             strcmp(x->device, r->address.device) == 0))
                                 return o;
                 }
         return NULL;
@@ -74,7 +75,7 @@ static void validate_mac(struct tree *t, const struct config *c, const struct co
                         "address %s: a virtual MAC address requires the packet filter that silences a hung "
                         "node; remove 'gate = off' or the 'mac' setting",
                         r->name);
-        if (r->label[0])
+        if (r->address.label[0])
                 tree_mistake(t, r->place,
                              "address %s: 'label' cannot be combined with 'mac'; remove the label", r->name);
         if (g->everywhere)

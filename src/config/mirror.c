@@ -137,7 +137,7 @@ const struct value_type type_later_bytes = {"a number of bytes", bytes_set, byte
 
 const char *config_mirror_receiver_name(const struct word *w)
 {
-        size_t first = offsetof(struct config_resource, mirror);
+        size_t first = offsetof(struct config_resource, mirror.options);
 
         if (w->offset < first || w->offset >= first + sizeof(struct config_mirror))
                 return NULL;

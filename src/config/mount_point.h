@@ -1,9 +1,9 @@
 /* Determines the directory on which a resource mounts a file system. */
 #pragma once
 
-#include "config/config.h"
+#include "config/resource_type.h"
 
-#define MOUNT_POINT_TEXT 320
+#define MOUNT_POINT_TEXT RESOURCE_PATH_SIZE
 
 /* Stores the resource's mount point in `point`. Returns false if the resource is not known to mount
  * anything. */

@@ -58,7 +58,7 @@ static void judge_places(struct tree *t, const struct config_group *g, const str
 {
         const struct config_resource *disk = config_filesystem(g);
 
-        for (char **e = r->argv; e && *e; e++) {
+        for (char **e = r->nfs.exports; e && *e; e++) {
                 bool moves = !disk;
                 for (size_t i = 0; i < g->resource_count && &g->resource[i] != r; i++)
                         moves |= g->resource[i].kind == RESOURCE_FILESYSTEM && is_in(*e, g->resource[i].name);
@@ -76,7 +76,7 @@ static void judge_places(struct tree *t, const struct config_group *g, const str
                                 "export a directory outside /run",
                                 r->name, *e);
         }
-        if (!disk && !r->data[0] && g->node_count > 1)
+        if (!disk && !r->nfs.state_directory[0] && g->node_count > 1)
                 tree_mistake(
                         t, r->place,
                         "nfs %s: group %s has no filesystem on which to store the client recovery state; set "
@@ -93,12 +93,13 @@ static void judge_address_order(struct tree *t, const struct config_group *g, co
 
         for (const struct config_resource *later = r + 1; strict() && later < g->resource + g->resource_count;
              later++)
-                if (later->kind == RESOURCE_ADDRESS && r->ip.family && ip_equal(&later->ip, &r->ip))
+                if (later->kind == RESOURCE_ADDRESS && r->nfs.ip.family &&
+                    ip_equal(&later->address.ip, &r->nfs.ip))
                         tree_mistake(
                                 t, r->place,
                                 "nfs %s listens on %s, but group %s adds that virtual IP only after the NFS server "
                                 "has started; put the address section before the nfs section",
-                                r->name, ip_format(&r->ip, address), g->name);
+                                r->name, ip_format(&r->nfs.ip, address), g->name);
 }
 
 static void judge_nfsv3(struct tree *t, const struct config_group *g, const struct config_resource *r)
@@ -112,7 +113,7 @@ static void judge_nfsv3(struct tree *t, const struct config_group *g, const stru
                         t, r->place,
                         "nfs %s: NFSv3 clients are asked to reclaim their locks from the group's virtual IP, but group %s has none; add an address section after the nfs section",
                         r->name, g->name);
-        if (r->ip.family)
+        if (r->nfs.ip.family)
                 tree_mistake(
                         t, r->place,
                         "nfs %s: 'address' cannot be combined with 'nfsv3', because rpc.statd must reach the server on the loopback interface; remove 'address', and restrict access with 'clients'",
@@ -123,25 +124,26 @@ static void judge_nfsv3(struct tree *t, const struct config_group *g, const stru
 static void judge_pair(struct tree *t, const struct config_group *og, const struct config_resource *o,
                        const struct config_group *g, const struct config_resource *r)
 {
-        bool apart = o->ip.family && r->ip.family && !ip_equal(&o->ip, &r->ip);
+        bool apart = o->nfs.ip.family && r->nfs.ip.family && !ip_equal(&o->nfs.ip, &r->nfs.ip);
 
-        if (o->nfsv3 && r->nfsv3 && judge_share_a_node(og, g))
+        if (o->nfs.nfsv3 && r->nfs.nfsv3 && judge_share_a_node(og, g))
                 tree_mistake(
                         t, r->place,
                         "nfs %s and nfs %s of group %s could run on the same node, but a node can run only one NFSv3 server; list all exports in one nfs section, or remove 'nfsv3' from one of them",
                         r->name, o->name, og->name);
-        else if (o->port == r->port && !apart && (o->nfsv3 || r->nfsv3) && judge_share_a_node(og, g))
+        else if (o->nfs.port == r->nfs.port && !apart && (o->nfs.nfsv3 || r->nfs.nfsv3) &&
+                 judge_share_a_node(og, g))
                 tree_mistake(
                         t, r->place,
                         "nfs %s and nfs %s of group %s could run on the same node, and a server with 'nfsv3' listens on port %d of all addresses; set another 'port' in one of them",
-                        r->name, o->name, og->name, r->port);
-        else if (o->port == r->port && !apart && judge_share_a_node(og, g))
+                        r->name, o->name, og->name, r->nfs.port);
+        else if (o->nfs.port == r->nfs.port && !apart && judge_share_a_node(og, g))
                 tree_mistake(
                         t, r->place,
                         "nfs %s and nfs %s of group %s could run on the same node, and both listen on port %d; "
                         "in each nfs section, set 'address' to the virtual IP of its group, and define that "
                         "virtual IP before the nfs section",
-                        r->name, o->name, og->name, r->port);
+                        r->name, o->name, og->name, r->nfs.port);
 }
 
 static void judge_one(struct tree *t, const struct config *c, size_t group, size_t resource)
@@ -150,7 +152,7 @@ static void judge_one(struct tree *t, const struct config *c, size_t group, size
 
         judge_places(t, &c->group[group], r);
         judge_address_order(t, &c->group[group], r);
-        if (r->nfsv3)
+        if (r->nfs.nfsv3)
                 judge_nfsv3(t, &c->group[group], r);
         for (size_t g = 0; g <= group; g++)
                 for (size_t i = 0; i < (g == group ? resource : c->group[g].resource_count); i++)

@@ -13,11 +13,6 @@
 
 #define PARAMETERS_MAX 256 /* The largest agent has about fifty. */
 
-bool section_takes_parameters(const char *section)
-{
-        return strcmp(section, "ocf") == 0;
-}
-
 /* The name must be valid as part of an environment variable's name, because agents are usually shell scripts
  * that receive their parameters in the environment. */
 bool parameter_is_name(const char *word)
@@ -77,7 +72,7 @@ static size_t count_of(const struct config_resource *r)
 {
         size_t n = 0;
 
-        while (r->environment && r->environment[n])
+        while (r->ocf.parameters && r->ocf.parameters[n])
                 n++;
         return n;
 }
@@ -100,26 +95,26 @@ void parameter_take(struct tree *t, const struct entry *e, struct config_resourc
                 tree_mistake(t, e->place, "too many agent parameters; the maximum is %d", PARAMETERS_MAX);
                 return;
         }
-        r->environment = memory_grow(r->environment, n + 2, sizeof(*r->environment));
-        r->parameter_place = memory_grow(r->parameter_place, n + 1, sizeof(*r->parameter_place));
-        r->environment[n + 1] = NULL;
+        r->ocf.parameters = memory_grow(r->ocf.parameters, n + 2, sizeof(*r->ocf.parameters));
+        r->ocf.parameter_place = memory_grow(r->ocf.parameter_place, n + 1, sizeof(*r->ocf.parameter_place));
+        r->ocf.parameters[n + 1] = NULL;
         char *text = NULL;
         if (asprintf(&text, "%s=%s", e->word, e->value[0].text) == -1)
                 abort();
         /* Keep the parameters sorted by name. Their order in the file has no meaning, so it must not affect
          * the comparison of two files. */
-        for (; n > 0 && strcmp(r->environment[n - 1], text) > 0; n--) {
-                r->environment[n] = r->environment[n - 1];
-                r->parameter_place[n] = r->parameter_place[n - 1];
+        for (; n > 0 && strcmp(r->ocf.parameters[n - 1], text) > 0; n--) {
+                r->ocf.parameters[n] = r->ocf.parameters[n - 1];
+                r->ocf.parameter_place[n] = r->ocf.parameter_place[n - 1];
         }
-        r->environment[n] = text;
-        r->parameter_place[n] = e->place;
+        r->ocf.parameters[n] = text;
+        r->ocf.parameter_place[n] = e->place;
 }
 
 void parameters_print(const struct config_resource *r, const char *indent, FILE *to)
 {
         for (size_t i = 0; i < count_of(r); i++) {
-                const char *text = r->environment[i], *value = strchr(text, '=') + 1;
+                const char *text = r->ocf.parameters[i], *value = strchr(text, '=') + 1;
                 fprintf(to, "%s%.*s = ", indent, (int)(value - text - 1), text);
                 quoted_print(value, to);
                 fputc('\n', to);
@@ -132,8 +127,8 @@ static const char *find(const struct config_resource *r, const char *like)
         size_t n = strcspn(like, "=") + 1;
 
         for (size_t i = 0; i < count_of(r); i++)
-                if (strncmp(r->environment[i], like, n) == 0)
-                        return r->environment[i] + n;
+                if (strncmp(r->ocf.parameters[i], like, n) == 0)
+                        return r->ocf.parameters[i] + n;
         return NULL;
 }
 
@@ -166,19 +161,20 @@ int parameters_compare(const struct config_resource *a, const struct config_reso
         int count = 0;
 
         for (size_t i = 0; i < count_of(a); i++) {
-                const char *old = strchr(a->environment[i], '=') + 1, *fresh = find(b, a->environment[i]);
+                const char *old = strchr(a->ocf.parameters[i], '=') + 1,
+                           *fresh = find(b, a->ocf.parameters[i]);
                 if (fresh && strcmp(old, fresh) == 0)
                         continue;
                 count++;
                 if (to)
-                        tell(a->environment[i], old, fresh, who, to);
+                        tell(a->ocf.parameters[i], old, fresh, who, to);
         }
         for (size_t i = 0; i < count_of(b); i++) {
-                if (find(a, b->environment[i]))
+                if (find(a, b->ocf.parameters[i]))
                         continue;
                 count++;
                 if (to)
-                        tell(b->environment[i], NULL, strchr(b->environment[i], '=') + 1, who, to);
+                        tell(b->ocf.parameters[i], NULL, strchr(b->ocf.parameters[i], '=') + 1, who, to);
         }
         return count;
 }
@@ -230,15 +226,15 @@ bool ocf_owns_data(const struct config_resource *r)
 {
         const char *type = find(r, "fstype=");
 
-        if (r->promotable || r->live_migration)
+        if (r->ocf.promotable || r->ocf.live_migration)
                 /* Only one node at a time may have the promoted instance, or run the migratable resource. */
                 return true;
-        for (size_t i = 0; type && strcmp(r->agent, "heartbeat:Filesystem") == 0 && i < COUNT(shared_types);
-             i++)
+        for (size_t i = 0;
+             type && strcmp(r->ocf.agent, "heartbeat:Filesystem") == 0 && i < COUNT(shared_types); i++)
                 if (strcmp(type, shared_types[i]) == 0)
                         return false;
-        return is_one_of(r->agent, disk_agents, COUNT(disk_agents)) ||
-               is_one_of(r->agent, data_agents, COUNT(data_agents));
+        return is_one_of(r->ocf.agent, disk_agents, COUNT(disk_agents)) ||
+               is_one_of(r->ocf.agent, data_agents, COUNT(data_agents));
 }
 
 /* Every file system of the group must use SCSI reservations, and no OCF agent may manage a disk or be
@@ -252,8 +248,9 @@ bool config_disks_shut_out(const struct config *c, const struct config_group *g)
                 return false;
         for (size_t i = 0; i < g->resource_count; i++) {
                 const struct config_resource *r = &g->resource[i];
-                if ((r->kind == RESOURCE_FILESYSTEM && r->guard != DISK_GUARD_RESERVATION) || r->promotable ||
-                    (r->kind == RESOURCE_OCF && is_one_of(r->agent, disk_agents, COUNT(disk_agents))))
+                if ((r->kind == RESOURCE_FILESYSTEM && r->filesystem.guard != DISK_GUARD_RESERVATION) ||
+                    config_as_ocf(r)->promotable ||
+                    (r->kind == RESOURCE_OCF && is_one_of(r->ocf.agent, disk_agents, COUNT(disk_agents))))
                         return false;
         }
         return config_filesystem(g) != NULL;

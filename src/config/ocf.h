@@ -3,13 +3,11 @@
  *
  * The agent defines the parameter names, so they are not in the settings table. haven's own settings in this
  * section either contain a '-' or are words that no agent uses. The parameters are stored as NAME=VALUE
- * strings in `environment`. */
+ * strings in `parameters`. */
 #pragma once
 
 #include "config/words.h"
 
-/* Returns true if the section accepts settings that are not in the table. */
-bool section_takes_parameters(const char *section);
 /* Returns true if `word` is a valid name for an agent parameter. */
 bool parameter_is_name(const char *word);
 /* Stores a setting as an agent parameter of `r`, together with its position. */
@@ -19,7 +17,7 @@ void parameters_print(const struct config_resource *r, const char *indent, FILE 
 int parameters_compare(const struct config_resource *a, const struct config_resource *b, const char *who,
                        FILE *to);
 
-/* Returns true if the resource writes data that two nodes must never write at the same time. */
+/* Returns true if the OCF resource writes data that two nodes must never write at the same time. */
 bool ocf_owns_data(const struct config_resource *r);
 /* Returns the group's first resource that is a file system or satisfies ocf_owns_data(), or NULL. */
 const struct config_resource *ocf_data_of(const struct config_group *g);

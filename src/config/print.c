@@ -1,9 +1,9 @@
 /* Prints a configuration in its canonical form, from which the digest is computed. */
 #include "config/config.h"
-#include "config/ocf.h"
 #include "config/print_inside.h"
 
 #include "base/text.h"
+#include "config/resource_type.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -44,12 +44,10 @@ static void print_group(const struct config *c, const struct config_group *g, FI
                 fprintf(to, "    %s ", kind);
                 quoted_print(r->name, to);
                 fputs(" {\n", to);
-                if (r->director)
-                        print_director(c, r->director, to);
+                if (resource_type_of(r)->print)
+                        resource_type_of(r)->print(c, r, to);
                 else
                         print_words(kind, NULL, &from, "        ", to);
-                if (r->kind == RESOURCE_OCF)
-                        parameters_print(r, "        ", to);
                 fputs("    }\n", to);
         }
         print_checks(c, g->check, g->check_count, to);

@@ -36,6 +36,10 @@ struct config_provider {
 
 struct config;
 struct tree;
+struct value_type;
+
+extern const char *const provider_kind_names[]; /* Indexed by enum provider_kind; NULL-terminated. */
+extern const struct value_type type_provider_file, type_provider_region, type_provider_tables;
 
 /* Returns the value of the setting `provider`, such as "aws-route". */
 const char *provider_kind_name(enum provider_kind kind);

@@ -19,12 +19,12 @@
 
 static bool is_among(const struct config_resource *r, unsigned kinds)
 {
-        return kinds & 1U << r->provider.kind;
+        return kinds & 1U << r->address.provider.kind;
 }
 
 static void validate_presence(struct tree *t, const struct config_resource *r)
 {
-        const struct config_provider *p = &r->provider;
+        const struct config_provider *p = &r->address.provider;
         const struct {
                 const char *name;
                 bool is_set;
@@ -39,10 +39,10 @@ static void validate_presence(struct tree *t, const struct config_resource *r)
                 {"provider-command", p->command, BIT(SCRIPT), BIT(SCRIPT)},
                 {"provider-interval", p->interval.us != span_s(15).us, APIS | BIT(SCRIPT), 0},
                 {"provider-timeout", p->timeout.us != span_s(120).us, APIS | BIT(SCRIPT), 0},
-                {"bgp", r->bgp.daemon, BIT(NONE), 0},
+                {"bgp", r->address.bgp.daemon, BIT(NONE), 0},
                 /* These settings concern ARP and neighbor discovery, which are not used with a provider. */
-                {"verify", r->verify_count > 0, BIT(NONE), 0},
-                {"announce-interval", r->announce_interval.us > 0, BIT(NONE), 0},
+                {"verify", r->address.verify_count > 0, BIT(NONE), 0},
+                {"announce-interval", r->address.announce_interval.us > 0, BIT(NONE), 0},
                 {"mac", config_has_mac(r), BIT(NONE), 0},
         };
 
@@ -69,13 +69,13 @@ static void validate_url(struct tree *t, const struct config_resource *r, const 
 
 static void validate_values(struct tree *t, const struct config_resource *r)
 {
-        const struct config_provider *p = &r->provider;
+        const struct config_provider *p = &r->address.provider;
         size_t size = 0;
 
-        if (r->ip.family == AF_INET6 && !is_among(r, WITH_IPV6))
+        if (r->address.ip.family == AF_INET6 && !is_among(r, WITH_IPV6))
                 tree_mistake(t, r->place, "address %s: provider = %s supports only IPv4 addresses", r->name,
                              provider_kind_name(p->kind));
-        if (!r->device[0] && r->prefix == 8 * ip_size(&r->ip))
+        if (!r->address.device[0] && r->address.prefix == 8 * ip_size(&r->address.ip))
                 tree_mistake(t, r->place,
                              "address %s is in no subnet of the nodes; set 'device' to the network interface "
                              "on which the provider delivers its traffic",
@@ -107,19 +107,19 @@ static bool share_a_node(const struct config_group *a, const struct config_group
 static bool validate_pair(struct tree *t, const struct config_group *g, const struct config_resource *r,
                           const struct config_group *earlier_group, const struct config_resource *earlier)
 {
-        if (earlier->provider.kind != r->provider.kind)
+        if (config_as_address(earlier)->provider.kind != r->address.provider.kind)
                 return false;
-        if (is_among(r, TRANSLATED) && strcmp(r->device, earlier->device) == 0 &&
+        if (is_among(r, TRANSLATED) && strcmp(r->address.device, earlier->address.device) == 0 &&
             share_a_node(g, earlier_group)) {
                 tree_mistake(t, r->place,
                              "address %s: with provider = %s, a network interface can have only one such "
                              "address, and %s can be on the same interface; attach the public addresses to "
                              "private virtual IPs, and move those instead",
-                             r->name, provider_kind_name(r->provider.kind), earlier->name);
+                             r->name, provider_kind_name(r->address.provider.kind), earlier->name);
                 return true;
         }
-        if (is_among(r, BIT(HETZNER_FLOATING)) && r->ip.family == AF_INET6 && g != earlier_group &&
-            ip_same_network(&r->ip, &earlier->ip, 64)) {
+        if (is_among(r, BIT(HETZNER_FLOATING)) && r->address.ip.family == AF_INET6 && g != earlier_group &&
+            ip_same_network(&r->address.ip, &earlier->address.ip, 64)) {
                 tree_mistake(t, r->place,
                              "address %s: Hetzner Cloud moves a whole /64 network, which also contains %s of "
                              "group %s; put both addresses in one group",
@@ -146,7 +146,7 @@ void provider_validate(struct tree *t, const struct config *c)
                         if (r->kind != RESOURCE_ADDRESS)
                                 continue;
                         validate_presence(t, r);
-                        if (r->provider.kind == PROVIDER_NONE)
+                        if (r->address.provider.kind == PROVIDER_NONE)
                                 continue;
                         validate_values(t, r);
                         validate_with_earlier(t, c, g, r);

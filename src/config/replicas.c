@@ -30,15 +30,15 @@ static struct config_replica *entry_of(const struct target *to, const char *name
 
         if (check_node(to, name, why, size) != 0)
                 return NULL;
-        while (at < r->replica_count && strcmp(r->replica[at].node, name) < 0)
+        while (at < r->database.replica_count && strcmp(r->database.replica[at].node, name) < 0)
                 at++;
-        if (at == r->replica_count || strcmp(r->replica[at].node, name) != 0) {
-                memmove(r->replica + at + 1, r->replica + at,
-                        (r->replica_count++ - at) * sizeof(r->replica[0]));
-                r->replica[at] = (struct config_replica){0};
-                text_copy(r->replica[at].node, sizeof(r->replica[at].node), name);
+        if (at == r->database.replica_count || strcmp(r->database.replica[at].node, name) != 0) {
+                memmove(r->database.replica + at + 1, r->database.replica + at,
+                        (r->database.replica_count++ - at) * sizeof(r->database.replica[0]));
+                r->database.replica[at] = (struct config_replica){0};
+                text_copy(r->database.replica[at].node, sizeof(r->database.replica[at].node), name);
         }
-        return &r->replica[at];
+        return &r->database.replica[at];
 }
 
 static int set_once(bool *flag, char *why, size_t size)
@@ -63,9 +63,9 @@ static void asynchronous_put(const struct word *w, const struct target *from, st
 {
         const struct config_resource *r = from->object;
 
-        for (size_t i = 0; i < r->replica_count; i++)
-                if (r->replica[i].asynchronous)
-                        texts_add(to, "%s", r->replica[i].node);
+        for (size_t i = 0; i < r->database.replica_count; i++)
+                if (r->database.replica[i].asynchronous)
+                        texts_add(to, "%s", r->database.replica[i].node);
 }
 
 const struct value_type type_asynchronous = {"nodes", asynchronous_set, asynchronous_put};
@@ -82,9 +82,9 @@ static void never_promote_put(const struct word *w, const struct target *from, s
 {
         const struct config_resource *r = from->object;
 
-        for (size_t i = 0; i < r->replica_count; i++)
-                if (r->replica[i].never_promote)
-                        texts_add(to, "%s", r->replica[i].node);
+        for (size_t i = 0; i < r->database.replica_count; i++)
+                if (r->database.replica[i].never_promote)
+                        texts_add(to, "%s", r->database.replica[i].node);
 }
 
 const struct value_type type_never_promote = {"nodes", never_promote_set, never_promote_put};
@@ -117,13 +117,13 @@ static void delay_put(const struct word *w, const struct target *from, struct te
         const struct word duration = {.offset = offsetof(struct config_replica, delay)};
         struct config_resource *r = from->object;
 
-        for (size_t i = 0; i < r->replica_count; i++) {
+        for (size_t i = 0; i < r->database.replica_count; i++) {
                 struct texts text = {0};
 
-                if (r->replica[i].delay.us == 0)
+                if (r->database.replica[i].delay.us == 0)
                         continue;
-                type_span.put(&duration, &(struct target){.object = &r->replica[i]}, &text);
-                texts_add(to, "%s=%s", r->replica[i].node, text.text[0]);
+                type_span.put(&duration, &(struct target){.object = &r->database.replica[i]}, &text);
+                texts_add(to, "%s=%s", r->database.replica[i].node, text.text[0]);
                 texts_free(&text);
         }
 }
@@ -148,9 +148,9 @@ struct config_replica config_replica_on(const struct config_resource *database, 
 {
         struct config_replica found = {0};
 
-        for (size_t i = 0; i < database->replica_count; i++)
-                if (strcmp(database->replica[i].node, node) == 0)
-                        found = database->replica[i];
+        for (size_t i = 0; i < config_as_database(database)->replica_count; i++)
+                if (strcmp(config_as_database(database)->replica[i].node, node) == 0)
+                        found = config_as_database(database)->replica[i];
         /* Add the implied settings. MariaDB has only one synchronous replica, which must be able to take
          * over, so a MariaDB replica that is never promoted is also asynchronous. */
         found.asynchronous |=

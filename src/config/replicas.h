@@ -5,7 +5,7 @@
 #include "config/words.h"
 
 /* Value types for `asynchronous`, `delay`, `never-promote` and `synchronous-strict`. The first three fill the
- * array `replica` in a struct config_resource. All four print nothing when the setting has its default
+ * array `replica` in the settings of a database. All four print nothing when the setting has its default
  * value. */
 extern const struct value_type type_asynchronous, type_delays, type_never_promote, type_later_bool;
 

@@ -3,6 +3,7 @@
 #include "config/words.h"
 
 #include "base/text.h"
+#include "config/resource_type.h"
 
 #include <string.h>
 
@@ -10,23 +11,21 @@ static const struct {
         const char *section;
         const char *inside;
 } sections[] = {
-        {"root", "cluster"},     {"root", "node"},        {"root", "arbiter"},
-        {"root", "group"},       {"root", "alert"},       {"root", "watchdog"},
-        {"root", "watch"},       {"watch", "service"},    {"watch service", "check"},
-        {"root", "fence"},       {"group", "address"},    {"group", "service"},
-        {"group", "process"},    {"group", "script"},     {"group", "check"},
-        {"node", "check"},       {"group", "director"},   {"director", "pool"},
-        {"director", "virtual"}, {"pool", "real"},        {"pool", "check"},
-        {"group", "realserver"}, {"group", "postgresql"}, {"group", "mariadb"},
-        {"group", "ocf"},        {"group", "filesystem"}, {"group", "mirror"},
-        {"group", "nfs"},        {"root", "web"},         {"group", "drbd"},
-        {"group", "gluster"},    {"group", "anycast"},
+        {"root", "cluster"},  {"root", "node"},        {"root", "arbiter"},
+        {"root", "group"},    {"root", "alert"},       {"root", "watchdog"},
+        {"root", "watch"},    {"watch", "service"},    {"watch service", "check"},
+        {"root", "fence"},    {"group", "check"},      {"node", "check"},
+        {"director", "pool"}, {"director", "virtual"}, {"pool", "real"},
+        {"pool", "check"},    {"root", "web"},
 };
 
 size_t sections_of(const char *section, const char *found[static WORDS_MAX])
 {
         size_t count = 0;
 
+        if (strcmp(section, "group") == 0)
+                for (size_t k = 0; k < resource_type_count; k++)
+                        found[count++] = resource_types[k]->name;
         for (size_t i = 0; i < COUNT(sections); i++)
                 if (strcmp(sections[i].section, section) == 0)
                         found[count++] = sections[i].inside;

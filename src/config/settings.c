@@ -37,7 +37,7 @@ static void set_copies(const struct config *c, const struct config_resource *cop
         to->copies_max = copy->kind == RESOURCE_MARIADB ? 1 : 0;
         text_copy(to->copies_unit, sizeof(to->copies_unit),
                   copy->kind == RESOURCE_MARIADB ? "transactions" : "bytes");
-        to->strict = copy->synchronous_strict;
+        to->strict = config_as_database(copy)->synchronous_strict;
         for (uint8_t i = 0; i < to->node_count; i++) {
                 struct config_replica replica = config_replica_on(copy, c->node[to->node[i]].name);
                 to->asynchronous |= (uint64_t)replica.asynchronous << to->node[i];
@@ -61,7 +61,7 @@ static void set_group(const struct config *c, const struct config_group *from, s
         to->failover_delay = from->failover_delay;
         to->mirrors = config_has_mirror(from, NULL);
         for (size_t i = 0; i < from->resource_count; i++)
-                to->remote_start |= from->resource[i].provider.kind != PROVIDER_NONE;
+                to->remote_start |= config_as_address(&from->resource[i])->provider.kind != PROVIDER_NONE;
         to->data = from->exclusive == EXCLUSIVE_DATA && !config_disks_shut_out(c, from);
         to->accept_split = from->accept_split;
         to->everywhere = from->everywhere;
@@ -70,7 +70,7 @@ static void set_group(const struct config *c, const struct config_group *from, s
         to->on_failure = on_failure[from->on_failure];
         to->fences_after_stop_failure = from->on_stop_failure == STOP_FAILURE_FENCE;
         to->load = (uint16_t)from->load;
-        to->migrates = from->resource_count == 1 && from->resource[0].live_migration;
+        to->migrates = from->resource_count == 1 && config_as_ocf(&from->resource[0])->live_migration;
         to->priority = (int16_t)from->priority;
         set_copies(c, config_copy(from), to);
 }

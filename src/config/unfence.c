@@ -146,12 +146,12 @@ static void judge_reservations(struct tree *t, const struct config *c, const str
         }
         for (const struct config_group *g = c->group; g < c->group + c->group_count; g++)
                 for (const struct config_resource *r = g->resource; r < g->resource + g->resource_count; r++)
-                        if (r->kind == RESOURCE_FILESYSTEM && r->guard == DISK_GUARD_RESERVATION &&
-                            has_device(devices, r->disk))
+                        if (r->kind == RESOURCE_FILESYSTEM && r->filesystem.guard == DISK_GUARD_RESERVATION &&
+                            has_device(devices, r->filesystem.device))
                                 tree_mistake(
                                         t, f->place,
                                         "fence %s: filesystem %s already reserves %s (guard = reservation), and a disk has only one reservation; remove the guard setting, or remove the disk from 'devices'",
-                                        f->name, r->name, r->disk);
+                                        f->name, r->name, r->filesystem.device);
 }
 
 static bool has_other_device(const struct config *c, int level, int node)

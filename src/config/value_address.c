@@ -35,20 +35,20 @@ static int routes_set(const struct word *w, const struct target *to, const char 
 
         if (route_parse(text, &route, why, size) < 0)
                 return -EINVAL;
-        for (size_t i = 0; i < r->route_count; i++)
-                if (ip_equal(&r->route[i].to, &route.to) && r->route[i].bits == route.bits &&
-                    r->route[i].metric == route.metric) {
+        for (size_t i = 0; i < r->address.route_count; i++)
+                if (ip_equal(&r->address.route[i].to, &route.to) && r->address.route[i].bits == route.bits &&
+                    r->address.route[i].metric == route.metric) {
                         snprintf(why, size,
                                  "has the same destination and metric as another route; give the preferred "
                                  "route a lower metric");
                         return -EINVAL;
                 }
-        if (r->route_count == (size_t)w->most) {
+        if (r->address.route_count == (size_t)w->most) {
                 snprintf(why, size, "does not fit in the list; the maximum number of values is %lld",
                          (long long)w->most);
                 return -EINVAL;
         }
-        r->route[r->route_count++] = route;
+        r->address.route[r->address.route_count++] = route;
         return 0;
 }
 
@@ -58,8 +58,8 @@ static void routes_put(const struct word *w, const struct target *from, struct t
         char text[ROUTE_TEXT];
 
         (void)w;
-        for (size_t i = 0; i < r->route_count; i++)
-                texts_add(to, "%s", route_format(&r->route[i], text));
+        for (size_t i = 0; i < r->address.route_count; i++)
+                texts_add(to, "%s", route_format(&r->address.route[i], text));
 }
 
 const struct value_type type_routes = {"routes", routes_set, routes_put};

@@ -227,8 +227,8 @@ static int signal_set(const struct word *w, const struct target *to, const char 
         for (int i = 1; i < 32; i++) {
                 const char *known = sigabbrev_np(i);
                 if (known && strcmp(known, name) == 0) {
-                        text_copy(FIELD(char, w, to), sizeof(((struct config_resource *)0)->stop_signal),
-                                  name);
+                        text_copy(FIELD(char, w, to),
+                                  sizeof(((struct config_process_resource *)0)->stop_signal), name);
                         return 0;
                 }
         }

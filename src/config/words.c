@@ -1,14 +1,11 @@
-/* The main table of configuration settings, and the functions that look up rows in it, in words_group.c and
- * in words_check.c. */
+/* The main table of configuration settings, and the functions that look up rows in it, in words_group.c, in
+ * words_check.c and in the descriptors of the resource types. */
 #include "config/words.h"
 
 #include "base/text.h"
 #include "config/attributes.h"
 #include "config/local.h"
-#include "config/mac.h"
-#include "config/nfs.h"
-#include "config/ocf.h"
-#include "config/replicas.h"
+#include "config/resource_section.h"
 #include "config/words_server.h"
 
 #include <assert.h>
@@ -19,14 +16,6 @@
 
 #define ROWS_MAX 64 /* Cache size; there are about forty types of section. */
 
-#define MS     1000LL
-#define SECOND 1000000LL
-#define HOUR   (3600 * SECOND)
-#define DAY    (24 * HOUR)
-
-const char *const script_styles[] = {"lsb", "heartbeat", NULL};
-const char *const disk_guards[] = {"cluster", "reservation", "lease", NULL};
-const char *const nfs_squashes[] = {"root", "all", "none", NULL};
 const char *const gate_wishes[] = {"try", "require", "off", NULL};
 const char *const alert_events[] = {"down",    "up",       "moved",    "split",  "blocked",
                                     "failing", "flapping", "fenced",   "quorum", "acknowledged",
@@ -36,7 +25,6 @@ static const char *const webhook_styles[] = {"haven",   "slack",       "mattermo
                                              "discord", "google-chat", NULL};
 const char *const fence_actions[] = {"reboot", "off", NULL};
 const char *const scheduler_flags[] = {"fallback", "port", "flag-3", NULL};
-static const char *const backends[] = {"ipvs", "nft", "auto", NULL};
 static const char *const forwards[] = {"masq", "direct", "tunnel", NULL};
 static const char *const tunnels[] = {"ipip", "gue", "gre", NULL};
 static const char *const tunnel_checksums[] = {"none", "full", "remote", NULL};
@@ -45,9 +33,6 @@ static const char *const transports[] = {"tcp", "udp", "sctp", NULL};
 static const char *const ip_versions[] = {"ipv4", "ipv6", NULL};
 static const char *const apply_settings[] = {"yes", "no", NULL};
 static const char *const node_initial_states[] = {"online", "standby", NULL};
-static const char *const replication_tls[] = {"prefer", "require", "verify", NULL};
-static const char *const mirror_owners[] = {"number", "name", NULL};
-static const char *const mirror_security[] = {"report", "replicate", NULL};
 static const char *const profiles[] = {"default", "fast", "wan", "auto", NULL};
 
 #define CONFIG(field)   offsetof(struct config, field)
@@ -55,11 +40,9 @@ static const char *const profiles[] = {"default", "fast", "wan", "auto", NULL};
 #define ARBITER(field)  offsetof(struct config_arbiter, field)
 #define WATCHDOG(field) offsetof(struct config_watchdog, field)
 #define FENCE(field)    offsetof(struct config_fence, field)
-#define RESOURCE(field) offsetof(struct config_resource, field)
 #define ALERT(field)    offsetof(struct config_alert, field)
 #define WATCH(field)    offsetof(struct config_watch, field)
 #define SERVICE(field)  offsetof(struct config_service, field)
-#define DIRECTOR(field) offsetof(struct config_director, field)
 #define REAL(field)     offsetof(struct config_real, field)
 #define VIRTUAL(field)  offsetof(struct config_virtual, field)
 #define WEB(field)      offsetof(struct config_web, field)
@@ -220,272 +203,11 @@ static const struct word words[] = {
          .help = "whether to ask the device which of the nodes it controls"},
         {"fence", "unfence", &type_bool, .offset = FENCE(unfence), .fallback = "no", .at_first = "",
          .help = "whether each node enables its own access to the storage when havend starts"},
+};
 
-        {"address", "device", &type_device, .offset = RESOURCE(device), .most = 16, .fallback = "",
-         .help = "network interface; default: the one in the same subnet"},
-        {"address", "mac", &type_mac, .offset = RESOURCE(mac), .fallback = "", .at_first = "",
-         .help = "virtual MAC address that moves with the virtual IP; default: the node's own"},
-        {"address", "verify", &type_ips, .list = true, .offset = RESOURCE(verify),
-         .count_offset = RESOURCE(verify_count), .most = TARGETS_MAX,
-         .help = "hosts used to verify that the address is reachable after it moves"},
-        {"address", "probe", &type_probe, .offset = RESOURCE(skip_probe), .fallback = "", .at_first = "",
-         .help = "whether to check that no other host uses the address before a failover"},
-        {"address", "label", &type_label, .offset = RESOURCE(label), .most = 16, .fallback = "",
-         .at_first = "", .help = "IPv4 address label, appended to the interface name"},
-        {"address", "broadcast", &type_ip, .offset = RESOURCE(broadcast), .fallback = "", .at_first = "",
-         .help = "IPv4 broadcast address; default: the last address of the subnet"},
-        {"address", "announce-interval", &type_later_span, .offset = RESOURCE(announce_interval),
-         .most = 31 * DAY, .fallback = "0s", .at_first = "",
-         .help = "interval between periodic gratuitous ARP packets; 0s disables them"},
-        {"address", "announce-repeat", &type_repeat, .offset = RESOURCE(announce_repeat), .least = 1,
-         .most = 20, .fallback = "1", .at_first = "",
-         .help = "number of copies of each periodic announcement"},
-        {"address", "route", &type_routes, .list = true, .offset = RESOURCE(route),
-         .count_offset = RESOURCE(route_count), .most = ROUTES_MAX, .fallback = "", .at_first = "",
-         .help = "\"NETWORK via GATEWAY\" routes that move with the address"},
-        {"address", "table", &type_table, .offset = RESOURCE(table), .least = 1, .most = INT_MAX,
-         .fallback = "", .at_first = "",
-         .help = "routing table for these routes and for traffic from the address; default: main"},
-
-        {"process", "command", &type_command, .required = true, .offset = RESOURCE(argv),
-         .help = "the program and its arguments"},
-        {"process", "user", &type_user, .offset = RESOURCE(user), .most = 32, .fallback = "",
-         .help = "user that runs the process; default: root"},
-        {"process", "directory", &type_path, .offset = RESOURCE(directory), .most = 256, .fallback = "/",
-         .help = "working directory"},
-        {"process", "environment", &type_environment, .list = true, .offset = RESOURCE(environment),
-         .help = "NAME=VALUE environment variables"},
-        {"process", "stop-signal", &type_signal, .offset = RESOURCE(stop_signal), .fallback = "TERM",
-         .help = "signal that stops the process"},
-        {"process", "ready-after", &type_span, .offset = RESOURCE(ready_after), .least = 0, .most = HOUR,
-         .fallback = "100ms", .help = "time the process must run before it counts as started"},
-        {"process", "resumable", &type_later_bool, .offset = RESOURCE(resumable), .fallback = "no",
-         .at_first = "", .help = "whether a failback may resume the frozen process instead of restarting it"},
-
-        {"script", "command", &type_command, .required = true, .offset = RESOURCE(argv),
-         .help = "the script, with its leading arguments if style = heartbeat"},
-        {"script", "style", &type_choice, .choices = script_styles, .offset = RESOURCE(style),
-         .fallback = "lsb", .help = "calling convention of the script"},
-        {"script", "status-interval", &type_span, .offset = RESOURCE(status_interval), .least = 0,
-         .most = DAY, .fallback = "10s", .help = "interval between status checks; 0s disables them"},
-        {"script", "status-timeout", &type_span, .offset = RESOURCE(status_timeout), .least = 10 * MS,
-         .most = HOUR, .fallback = "20s", .help = "timeout for one status check"},
-
-#define TIMED(section, word, field, longest, normal, text)                                                   \
-        {                                                                                                    \
-                section, word, &type_span, .offset = RESOURCE(field), .least = SECOND, .most = (longest),    \
-                                           .fallback = (normal), .at_first = "", .help = (text)              \
-        }
-
-#define RUNNABLE(section)                                                                                    \
-        {section,          "warm",                                                                           \
-         &type_bool,       .offset = RESOURCE(warm),                                                         \
-         .fallback = "no", .help = "whether the resource may start before it has stopped on the old node"},  \
-                {section,          "start-timeout", &type_span,        .offset = RESOURCE(start_timeout),    \
-                 .least = 10 * MS, .most = HOUR,    .fallback = "60s", .help = "timeout for starting"},      \
-        {                                                                                                    \
-                section, "stop-timeout", &type_span, .offset = RESOURCE(stop_timeout), .least = 10 * MS,     \
-                                                     .most = HOUR, .fallback = "60s",                        \
-                                                     .help = "timeout for stopping"                          \
-        }
-        RUNNABLE("service"),
-        RUNNABLE("process"),
-        RUNNABLE("script"),
-
-        {"director", "backend", &type_choice, .choices = backends, .offset = DIRECTOR(backend),
-         .fallback = "ipvs", .help = "kernel facility that balances the connections"},
-        {"director", "masquerade", &type_bool, .offset = DIRECTOR(masquerade), .fallback = "no",
-         .help = "whether to apply source NAT; requires backend = nft"},
-        {"director", "sync-interface", &type_device, .offset = DIRECTOR(sync_interface), .most = 16,
-         .fallback = "", .help = "interface for connection synchronization; default: none"},
-        {"director", "sync-id", &type_int, .offset = DIRECTOR(sync_id), .least = 0, .most = 255,
-         .fallback = "0", .help = "ID that distinguishes director pairs on one network"},
-        {"director", "sweep", &type_bool, .offset = DIRECTOR(sweep), .fallback = "no",
-         .help = "whether to remove virtual services that haven did not create"},
-
-        {"director", "ldirectord", &type_texts, .list = true, .offset = DIRECTOR(ldirectord), .most = 256,
-         .help = "ldirectord configuration files whose services are added"},
-
-#define OPTIONAL(section, word, type, field, normal, ...)                                                    \
-        {                                                                                                    \
-                section, word, &(type), .offset = RESOURCE(field), .fallback = (normal), .at_first = "",     \
-                                        __VA_ARGS__                                                          \
-        }
-
-#define COPY(section, owner)                                                                                    \
-        {section,                                                                                               \
-         "data",                                                                                                \
-         &type_path,                                                                                            \
-         .required = true,                                                                                      \
-         .offset = RESOURCE(data),                                                                              \
-         .most = 256,                                                                                           \
-         .help = "the data directory, which is the same on every node"},                                        \
-                OPTIONAL(section, "port", type_int, port, "0", .least = 0, .most = 65535,                       \
-                         .help = "TCP port; 0 uses the server's own configuration"),                            \
-                OPTIONAL(section, "config", type_path, settings, "", .most = 256,                               \
-                         .help = "server configuration file; default: derived from the data directory"),        \
-                OPTIONAL(                                                                                       \
-                        section, "programs", type_path, programs, "", .most = 256,                              \
-                        .help = "directory of the server programs; default: chosen by data directory version"), \
-                OPTIONAL(section, "user", type_user, user, owner, .most = 32,                                   \
-                         .help = "user that runs the server"),                                                  \
-                OPTIONAL(section, "replication-tls", type_later_choice, replication_tls, "",                    \
-                         .choices = replication_tls,                                                            \
-                         .help = "encryption of replication connections; default: prefer"),                     \
-                OPTIONAL(section, "replication-ca", type_path, replication_ca, "", .most = 256,                 \
-                         .help = "trusted certificates for replication-tls = verify"),                          \
-                OPTIONAL(section, "hang-timeout", type_span, status_timeout, "20s", .least = 0,                 \
-                         .most = HOUR,                                                                          \
-                         .help = "time without a response from the primary before a failover; 0s: never"),      \
-                TIMED(section, "start-timeout", start_timeout, HOUR, "1m", "timeout for becoming writable"),    \
-                TIMED(section, "stop-timeout", stop_timeout, HOUR, "1m", "timeout for stopping")
-        COPY("postgresql", "postgres"),
-        COPY("mariadb", "mysql"),
-
-#define REPLICAS(section)                                                                                    \
-        OPTIONAL(section, "asynchronous", type_asynchronous, replica, "", .list = true,                      \
-                 .help = "nodes whose replicas are always asynchronous"),                                    \
-                OPTIONAL(section, "delay", type_delays, replica, "", .list = true,                           \
-                         .help = "NODE=DURATION pairs: replicas that apply changes later"),                  \
-                OPTIONAL(section, "never-promote", type_never_promote, replica, "", .list = true,            \
-                         .help = "nodes that are never promoted automatically"),                             \
-                OPTIONAL(section, "synchronous-strict", type_later_bool, synchronous_strict, "no",           \
-                         .help = "whether commits wait while there is no synchronous replica")
-        REPLICAS("postgresql"),
-        REPLICAS("mariadb"),
-
-        {"drbd", "disk", &type_path, .required = true, .offset = RESOURCE(disk), .most = 256,
-         .help = "the backing partition or volume, which is the same on every node"},
-        {"drbd", "device", &type_path, .offset = RESOURCE(data), .most = 256, .fallback = "/dev/drbd0",
-         .at_first = "", .help = "DRBD device that file systems and applications use"},
-        {"drbd", "port", &type_int, .offset = RESOURCE(port), .least = 1, .most = 65535, .fallback = "7789",
-         .at_first = "", .help = "TCP port for replication"},
-        {"drbd", "link", &type_int, .offset = RESOURCE(link), .least = 1, .most = LINKS_MAX, .fallback = "1",
-         .at_first = "", .help = "which entry of each node's address list is used for replication"},
-        {"drbd", "keep", &type_bool, .offset = RESOURCE(keep), .fallback = "yes", .at_first = "",
-         .help = "whether to snapshot diverged data before it is overwritten"},
-        TIMED("drbd", "start-timeout", start_timeout, HOUR, "1m", "timeout for becoming writable"),
-        TIMED("drbd", "stop-timeout", stop_timeout, HOUR, "1m", "timeout for stopping"),
-
-        {"ocf", "agent", &type_ocf_agent, .required = true, .offset = RESOURCE(agent), .most = 96,
-         .help = "PROVIDER:TYPE, such as heartbeat:Filesystem"},
-        {"ocf", "monitor-interval", &type_span, .offset = RESOURCE(status_interval), .least = 0, .most = DAY,
-         .fallback = "0s", .at_first = "",
-         .help = "interval between monitor actions; 0s: as the agent recommends"},
-        {"ocf", "monitor-timeout", &type_span, .offset = RESOURCE(status_timeout), .least = 0, .most = HOUR,
-         .fallback = "0s", .at_first = "",
-         .help = "timeout for one monitor action; 0s: as the agent recommends"},
-        {"ocf", "check-level", &type_int, .offset = RESOURCE(check_level), .least = 0, .most = 100,
-         .fallback = "0", .at_first = "", .help = "depth of the monitor action, usually 0, 10 or 20"},
-        {"ocf", "runs-in", &type_text, .offset = RESOURCE(runs_in), .most = 96, .fallback = "",
-         .at_first = "", .help = "earlier resource of the group whose stop also ends this resource"},
-        {"ocf", "promotable", &type_bool, .offset = RESOURCE(promotable), .fallback = "no", .at_first = "",
-         .help = "whether the resource runs on all nodes and is promoted on the active node"},
-        {"ocf", "live-migration", &type_bool, .offset = RESOURCE(live_migration), .fallback = "no",
-         .at_first = "",
-         .help = "whether a switchover migrates the running resource instead of restarting it"},
-        {"ocf", "migration-timeout", &type_span, .offset = RESOURCE(migration_timeout), .least = SECOND,
-         .most = DAY, .fallback = "5m", .at_first = "", .help = "timeout for a live migration"},
-        {"ocf", "warm", &type_bool, .offset = RESOURCE(warm), .fallback = "no", .at_first = "",
-         .help = "whether the resource may start before it has stopped on the old node"},
-        {"ocf", "start-timeout", &type_span, .offset = RESOURCE(start_timeout), .least = 0, .most = HOUR,
-         .fallback = "0s", .at_first = "", .help = "timeout for starting; 0s: as the agent recommends"},
-        {"ocf", "stop-timeout", &type_span, .offset = RESOURCE(stop_timeout), .least = 0, .most = HOUR,
-         .fallback = "0s", .at_first = "", .help = "timeout for stopping; 0s: as the agent recommends"},
-
-        {"filesystem", "device", &type_path, .required = true, .offset = RESOURCE(disk), .most = 256,
-         .help = "the shared disk, such as /dev/disk/by-id/..."},
-        {"filesystem", "type", &type_text, .offset = RESOURCE(fstype), .most = 32, .fallback = "",
-         .at_first = "", .help = "file system type, such as ext4 or xfs; default: detected"},
-        {"filesystem", "options", &type_text, .offset = RESOURCE(mount_options), .most = 256, .fallback = "",
-         .at_first = "", .help = "mount options, such as noatime,discard"},
-        {"filesystem", "guard", &type_choice, .choices = disk_guards, .offset = RESOURCE(guard),
-         .fallback = "cluster", .at_first = "",
-         .help = "mechanism that keeps a failed node from writing to the disk"},
-        {"filesystem", "lease", &type_path, .offset = RESOURCE(lease), .most = 256, .fallback = "",
-         .at_first = "", .help = "shared partition of at least 1 MiB for guard = lease"},
-        {"filesystem", "key", &type_path, .offset = RESOURCE(key), .most = 256, .fallback = "",
-         .at_first = "", .help = "key file of an encrypted disk"},
-        {"filesystem", "key-command", &type_command, .offset = RESOURCE(argv), .fallback = "", .at_first = "",
-         .help = "command that prints the passphrase of an encrypted disk"},
-        TIMED("filesystem", "monitor-interval", status_interval, DAY, "10s",
-              "interval between health checks"),
-        TIMED("filesystem", "monitor-timeout", status_timeout, HOUR, "20s", "timeout for one health check"),
-        TIMED("filesystem", "start-timeout", start_timeout, HOUR, "5m",
-              "timeout for mounting, excluding fsck"),
-        TIMED("filesystem", "stop-timeout", stop_timeout, HOUR, "1m", "timeout for unmounting"),
-
-        {"mirror", "loss", &type_span, .offset = RESOURCE(loss), .most = 30 * DAY, .fallback = "5s",
-         .at_first = "", .help = "maximum replication lag of a node that may take over"},
-        {"mirror", "port", &type_int, .offset = RESOURCE(port), .least = 1, .most = 65535, .fallback = "6694",
-         .at_first = "", .help = "TCP port for replication; mirrors can share it"},
-        {"mirror", "rate", &type_bytes, .offset = RESOURCE(rate), .fallback = "0", .at_first = "",
-         .help = "limit in bytes per second to each server, such as 2M; 0 is unlimited"},
-        {"mirror", "receivers", &type_names, .list = true, .offset = RESOURCE(argv), .most = 16,
-         .fallback = "", .at_first = "", .help = "servers outside the cluster that also receive the files"},
-        OPTIONAL("mirror", "exclude", type_excludes, mirror.exclude, "", .list = true, .repeatable = true,
-                 .help = "patterns of paths that are not replicated, as in a .gitignore file"),
-        OPTIONAL("mirror", "scrub", type_later_interval, mirror.scrub, "7d", .least = SECOND,
-                 .most = 365 * DAY, .help = "interval between background checksum verifications, or off"),
-        OPTIONAL("mirror", "scrub-rate", type_later_bytes, mirror.scrub_rate, "10M",
-                 .help = "bytes per second that the background verification reads; 0 is unlimited"),
-        OPTIONAL("mirror", "keep-deleted", type_later_interval, mirror.keep_deleted, "1d", .least = SECOND,
-                 .most = 365 * DAY, .help = "time for which replicas keep deleted files, or off"),
-        OPTIONAL("mirror", "keep-deleted-size", type_later_bytes, mirror.keep_deleted_size, "1G",
-                 .help = "space limit for the deleted files on each replica"),
-        OPTIONAL("mirror", "on-change", type_mirror_command, mirror.on_change, "",
-                 .help = "command that runs on a replica after it has received changes"),
-        OPTIONAL("mirror", "on-change-delay", type_later_span, mirror.on_change_delay, "2s", .most = HOUR,
-                 .help = "time without further changes before on-change runs"),
-        OPTIONAL("mirror", "owners", type_later_choice, mirror.owners, "number", .choices = mirror_owners,
-                 .help = "whether the owner and group of a file are replicated by ID or by name"),
-        OPTIONAL("mirror", "security-attributes", type_later_choice, mirror.security_attributes, "report",
-                 .choices = mirror_security,
-                 .help = "whether security.* attributes are only reported or also replicated"),
-        TIMED("mirror", "start-timeout", start_timeout, HOUR, "30s", "timeout for becoming writable"),
-        TIMED("mirror", "stop-timeout", stop_timeout, HOUR, "30s", "timeout for the replicas to catch up"),
-
-        {"gluster", "mount", &type_path, .offset = RESOURCE(directory), .most = 256, .fallback = "",
-         .at_first = "", .help = "mount point on each node; default: /srv/NAME"},
-        {"gluster", "brick", &type_path, .offset = RESOURCE(disk), .most = 256, .fallback = "",
-         .at_first = "", .help = "local directory for each node's replica; default: /var/lib/gluster/NAME"},
-        {"gluster", "arbiter", &type_bool, .offset = RESOURCE(names_only), .fallback = "no", .at_first = "",
-         .help = "whether the third node stores only metadata"},
-        OPTIONAL("gluster", "options", type_text, mount_options, "", .most = 256,
-                 .help = "additional mount options, such as acl"),
-        TIMED("gluster", "monitor-interval", status_interval, DAY, "30s", "interval between health checks"),
-        TIMED("gluster", "monitor-timeout", status_timeout, HOUR, "2m", "timeout for one health check"),
-        TIMED("gluster", "start-timeout", start_timeout, HOUR, "5m", "timeout for becoming usable"),
-        TIMED("gluster", "stop-timeout", stop_timeout, HOUR, "1m",
-              "timeout for bringing the other replicas up to date and stopping"),
-
-        {"nfs", "export", &type_exports, .list = true, .required = true, .offset = RESOURCE(argv),
-         .most = 512, .help = "directories that clients may mount"},
-        {"nfs", "clients", &type_clients, .list = true, .offset = RESOURCE(environment), .most = 64,
-         .fallback = "", .at_first = "",
-         .help = "addresses and networks that may mount the exports; default: all"},
-        {"nfs", "nfsv3", &type_bool, .offset = RESOURCE(nfsv3), .fallback = "no", .at_first = "",
-         .help = "whether clients may also use NFS version 3"},
-        {"nfs", "read-only", &type_bool, .offset = RESOURCE(read_only), .fallback = "no", .at_first = "",
-         .help = "whether the exports are read-only"},
-        {"nfs", "squash", &type_choice, .choices = nfs_squashes, .offset = RESOURCE(squash),
-         .fallback = "root", .at_first = "", .help = "client users that are mapped to the user nobody"},
-        {"nfs", "address", &type_ip, .offset = RESOURCE(ip), .fallback = "", .at_first = "",
-         .help = "address to listen on; default: all"},
-        {"nfs", "port", &type_port, .offset = RESOURCE(port), .fallback = "2049", .at_first = "",
-         .help = "TCP port to listen on"},
-        {"nfs", "state", &type_path, .offset = RESOURCE(data), .most = 256, .fallback = "", .at_first = "",
-         .help = "directory for client recovery state; default: .nfs-NAME on the first file system"},
-        {"nfs", "lease", &type_span, .offset = RESOURCE(client_lease), .least = 5 * SECOND, .most = HOUR,
-         .fallback = "30s", .at_first = "", .help = "time for which an unresponsive client keeps its locks"},
-        TIMED("nfs", "monitor-interval", status_interval, DAY, "10s", "interval between health checks"),
-        TIMED("nfs", "monitor-timeout", status_timeout, HOUR, "20s", "timeout for one health check"),
-        TIMED("nfs", "start-timeout", start_timeout, HOUR, "1m", "timeout for starting"),
-        TIMED("nfs", "stop-timeout", stop_timeout, HOUR, "1m", "timeout for stopping"),
-
-        {"realserver", "device", &type_device, .offset = RESOURCE(device), .most = 16, .fallback = "",
-         .help = "interface on which ARP replies for the address are suppressed; default: all"},
-
+/* These rows follow those of the resource types. The order decides which section is suggested for a misplaced
+ * setting. */
+static const struct word later_words[] = {
         SERVER_WORDS("pool"),
         SERVER_WORDS("real"),
         HOOK_WORDS("pool", REAL(hooks), "real server"),
@@ -603,15 +325,17 @@ const struct word *word_at(size_t i)
         if (i < COUNT(words))
                 return &words[i];
         i -= COUNT(words);
+        for (size_t k = 0; k < resource_type_count; k++) {
+                if (i < resource_types[k]->word_count)
+                        return &resource_types[k]->words[i];
+                i -= resource_types[k]->word_count;
+        }
+        if (i < COUNT(later_words))
+                return &later_words[i];
+        i -= COUNT(later_words);
         if (i < group_words_count)
                 return &group_words[i];
         i -= group_words_count;
-        if (i < provider_words_count)
-                return &provider_words[i];
-        i -= provider_words_count;
-        if (i < bgp_words_count)
-                return &bgp_words[i];
-        i -= bgp_words_count;
         return i < check_words_count ? &check_words[i] : NULL;
 }
 

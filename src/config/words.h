@@ -71,14 +71,7 @@ extern const struct word check_words[];
 extern const size_t check_words_count;
 extern const struct word group_words[];
 extern const size_t group_words_count;
-extern const struct word bgp_words[];
-extern const size_t bgp_words_count;
-extern const struct word provider_words[];
-extern const size_t provider_words_count;
 
-extern const char *const script_styles[];
-extern const char *const disk_guards[];
-extern const char *const nfs_squashes[];
 extern const char *const exclusive_kinds[];
 extern const char *const gate_wishes[];
 extern const char *const alert_events[];

@@ -1,15 +1,14 @@
-/* The rows of the settings table for announcing an address by BGP. See words.h for the columns. */
-#include "config/words.h"
+/* The value types of the settings for announcing an address by BGP. */
+#include "config/words_bgp.h"
 
 #include "base/text.h"
 
 #include <errno.h>
 #include <stddef.h>
 
-#define BGP(field)  offsetof(struct config_resource, bgp.field)
 #define SIZE(field) sizeof(((struct config_bgp *)0)->field)
 
-static const char *const daemons[] = {"no", "bird", "frr", NULL};
+const char *const config_bgp_daemons[] = {"no", "bird", "frr", NULL};
 
 static int sessions_set(const struct word *w, const struct target *to, const char *text, char *why,
                         size_t size)
@@ -45,7 +44,7 @@ static void sessions_put(const struct word *w, const struct target *from, struct
         }
 }
 
-static const struct value_type type_sessions = {"session names", sessions_set, sessions_put};
+const struct value_type type_bgp_sessions = {"session names", sessions_set, sessions_put};
 
 /* The type of a setting that must name a daemon, so that its choices begin with BGP_BIRD. */
 static int daemon_set(const struct word *w, const struct target *to, const char *text, char *why, size_t size)
@@ -59,32 +58,7 @@ static int daemon_set(const struct word *w, const struct target *to, const char 
 
 static void daemon_put(const struct word *w, const struct target *from, struct texts *to)
 {
-        texts_add(to, "%s", daemons[*FIELD(int, w, from)]);
+        texts_add(to, "%s", config_bgp_daemons[*FIELD(int, w, from)]);
 }
 
-static const struct value_type type_daemon = {"a keyword", daemon_set, daemon_put};
-
-#define DAEMON_WORDS(section)                                                                                \
-        {section,                                                                                            \
-         "bgp-socket",                                                                                       \
-         &type_path,                                                                                         \
-         .offset = BGP(socket),                                                                              \
-         .most = SIZE(socket),                                                                               \
-         .fallback = "",                                                                                     \
-         .at_first = "",                                                                                     \
-         .help = "control socket of the routing daemon; default: that of its package"},                      \
-        {                                                                                                    \
-                section, "bgp-sessions", &type_sessions,                                                     \
-                        .list = true, .offset = BGP(sessions), .fallback = "", .at_first = "",               \
-                        .help = "BGP sessions through which clients reach the address; default: all"         \
-        }
-
-const struct word bgp_words[] = {
-        {"address", "bgp", &type_later_choice, .choices = daemons, .offset = BGP(daemon), .fallback = "no",
-         .at_first = "", .help = "routing daemon that announces the address by BGP"},
-        DAEMON_WORDS("address"),
-        {"anycast", "bgp", &type_daemon, .choices = daemons + BGP_BIRD, .required = true,
-         .offset = BGP(daemon), .help = "routing daemon that announces the address by BGP"},
-        DAEMON_WORDS("anycast"),
-};
-const size_t bgp_words_count = COUNT(bgp_words);
+const struct value_type type_bgp_daemon = {"a keyword", daemon_set, daemon_put};

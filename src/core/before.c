@@ -17,6 +17,7 @@
 #include "base/text.h"
 #include "cluster/maintenance.h"
 #include "config/local.h"
+#include "config/resource_type.h"
 #include "config/secret.h"
 #include "main/state.h"
 #include "resource/kind.h"
@@ -114,7 +115,8 @@ static bool is_or_was_on(const struct document *d, const struct assignment *a, u
 static bool has_resource(const struct config_group *g, const struct config_resource *r)
 {
         for (size_t i = 0; i < g->resource_count; i++)
-                if (resource_config_is(&g->resource[i], r) && strcmp(g->resource[i].data, r->data) == 0)
+                if (resource_config_is(&g->resource[i], r) &&
+                    strcmp(config_copy_path(&g->resource[i]), config_copy_path(r)) == 0)
                         return true;
         return false;
 }

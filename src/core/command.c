@@ -5,6 +5,7 @@
 
 #include "base/text.h"
 #include "cluster/maintenance.h"
+#include "config/resource_type.h"
 #include "config/words.h"
 #include "core/admin.h"
 #include "core/database.h"
@@ -95,14 +96,12 @@ int core_find_resource(const struct core *core, int group, const char *name, cha
         return -ENOENT;
 }
 
-/* Only the types that are listed here can be restarted or put into maintenance individually. A replicated
+/* Only some resources can be restarted or put into maintenance individually. A replicated
  * resource cannot, because it runs on several nodes. Addresses, directors and mirrors cannot, because haven
  * itself keeps them working. */
 bool core_resource_is_separable(const struct config_resource *r)
 {
-        return !r->promotable &&
-               (r->kind == RESOURCE_SERVICE || r->kind == RESOURCE_PROCESS || r->kind == RESOURCE_SCRIPT ||
-                r->kind == RESOURCE_OCF || r->kind == RESOURCE_FILESYSTEM || r->kind == RESOURCE_NFS);
+        return resource_type_of(r)->is_separable && !config_as_ocf(r)->promotable;
 }
 
 /* Like core_find_node(), but for `haven confirm-off` also finds a node that has been removed from the

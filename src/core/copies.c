@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "cluster/what_if.h"
 #include "config/replicas.h"
+#include "config/resource_type.h"
 #include "data/memory.h"
 #include "resource/copy.h"
 
@@ -118,7 +119,7 @@ void core_copies_recall(struct core *core)
                 struct config_group *g = &core->config->group[i];
                 /* A database is always the group's first resource. */
                 struct config_resource *r = g->resource;
-                if (!config_copy(g) || !r->data[0] || !is_of(g, core->self))
+                if (!config_copy(g) || !config_copy_path(r)[0] || !is_of(g, core->self))
                         continue;
                 text_format(path, sizeof(path), "%s/%s.%s/memory", core->data_dir, g->name, r->name);
                 if (access(path, F_OK) == 0)
@@ -126,7 +127,7 @@ void core_copies_recall(struct core *core)
                          * database was not renamed. */
                         continue;
                 text_copy(s.group, sizeof(s.group), g->name);
-                text_copy(s.data, sizeof(s.data), r->data);
+                text_copy(s.data, sizeof(s.data), config_copy_path(r));
                 data_memory_find(&s, core->data_dir, name);
                 if (!name[0])
                         continue;
@@ -150,7 +151,8 @@ char *core_copies_names(const struct core *core)
                 const struct config_resource *r = config_copy(g);
                 const struct copy_view *v = engine_copy(core->engine, (int)i);
                 if (r && v && v->is.data == DATA_COPY_MARKED)
-                        fprintf(to, "%s %s %s %s\n", g->name, resource_kind_name(r->kind), r->name, r->data);
+                        fprintf(to, "%s %s %s %s\n", g->name, resource_kind_name(r->kind), r->name,
+                                config_copy_path(r));
         }
         fclose(to);
         return text;
@@ -173,7 +175,7 @@ bool core_copies_keep_names(const char *names, const struct config *fresh, FILE 
                 const struct config_resource *r = same < 0 ? NULL : config_copy(&fresh->group[same]);
 
                 if (!r || !data || strcmp(resource_kind_name(r->kind), kind) != 0 ||
-                    strcmp(r->data, data) != 0 || strcmp(r->name, name) == 0)
+                    strcmp(config_copy_path(r), data) != 0 || strcmp(r->name, name) == 0)
                         continue;
                 fprintf(to,
                         "group %s: %s %s cannot be renamed to %s, because haven identifies its existing data by the old name; keep the old name\n",

@@ -5,6 +5,7 @@
 #include "base/log.h"
 #include "base/text.h"
 #include "cluster/detach.h"
+#include "config/resource_type.h"
 #include "config/unfence.h"
 #include "main/watchdog.h"
 
@@ -18,7 +19,7 @@ static const char *needs_havend(const struct config_resource *r)
                 return NULL;
         if (r->kind == RESOURCE_DIRECTOR)
                 return "to check its real servers";
-        if (r->kind == RESOURCE_REALSERVER || r->kind == RESOURCE_ANYCAST)
+        if (resource_type_of(r)->is_address)
                 return "to keep its addresses";
         return "to supervise its replication";
 }

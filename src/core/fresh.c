@@ -28,7 +28,7 @@ static void on_mistake(void *user, const char *file, int line, const char *text)
 
 static void make_plan(struct fresh *f, size_t group, size_t resource)
 {
-        struct config_director *d = f->config->group[group].resource[resource].director;
+        struct config_director *d = config_director_of(&f->config->group[group].resource[resource]);
         struct plan_made *made = calloc(1, sizeof(*made));
 
         f->plan = reallocarray(f->plan, f->plan_count + 1, sizeof(*f->plan));
@@ -44,7 +44,7 @@ static void make_plans(struct fresh *f)
 {
         for (size_t g = 0; g < f->config->group_count; g++)
                 for (size_t r = 0; r < f->config->group[g].resource_count; r++)
-                        if (f->config->group[g].resource[r].director)
+                        if (config_director_of(&f->config->group[g].resource[r]))
                                 make_plan(f, g, r);
 }
 

@@ -39,7 +39,7 @@ static bool hold_addresses(struct core *core, int group)
                 if (r->kind != RESOURCE_ADDRESS)
                         continue;
                 a = engine_address(core->engine, group, n++);
-                if (!ledger_address_hold(core->inherited.ledger, &r->ip, r->prefix,
+                if (!ledger_address_hold(core->inherited.ledger, &r->address.ip, r->address.prefix,
                                          a ? address_ifindex(a) : 0))
                         return false;
         }
@@ -51,7 +51,7 @@ static bool is_configured(const struct config *c, const struct ip *ip)
         for (size_t g = 0; g < c->group_count; g++)
                 for (size_t i = 0; i < c->group[g].resource_count; i++)
                         if (c->group[g].resource[i].kind == RESOURCE_ADDRESS &&
-                            ip_equal(&c->group[g].resource[i].ip, ip))
+                            ip_equal(&c->group[g].resource[i].address.ip, ip))
                                 return true;
         return false;
 }
@@ -92,7 +92,7 @@ static void each_address(struct core *core, int group, bool (*change)(struct led
         for (size_t i = 0; i < ledger_addresses(l); i++)
                 for (size_t r = 0; r < g->resource_count; r++)
                         if (g->resource[r].kind == RESOURCE_ADDRESS && ledger_address(l, i)->ip.family != 0 &&
-                            ip_equal(&ledger_address(l, i)->ip, &g->resource[r].ip))
+                            ip_equal(&ledger_address(l, i)->ip, &g->resource[r].address.ip))
                                 change(ledger_address(l, i));
 }
 
@@ -445,8 +445,7 @@ static void tell_brain(struct core *core, const struct engine_report *r, enum cl
  * except that PostgreSQL and MariaDB share the kind "database". */
 static const char *event_kind_of_resource(enum resource_kind kind)
 {
-        return kind == RESOURCE_POSTGRESQL || kind == RESOURCE_MARIADB ? "database"
-                                                                       : resource_kind_name(kind);
+        return resource_kind_is_database(kind) ? "database" : resource_kind_name(kind);
 }
 
 /* Records the failure of a resource. No alert is raised if a failed health check or an earlier failure has
@@ -598,7 +597,7 @@ void core_clear_leftovers(struct core *core)
                         const struct config_resource *r = &config->group[g - 1].resource[i - 1];
                         if (r->kind != RESOURCE_ADDRESS || kept & 1ULL << (g - 1))
                                 continue;
-                        int error = removal_do(&removal, &r->ip, r->prefix, 0);
+                        int error = removal_do(&removal, &r->address.ip, r->address.prefix, 0);
                         if (error)
                                 log_warning(
                                         "cannot remove address %s, which an earlier run of havend left on this node: %s; remove it with 'ip address del'",

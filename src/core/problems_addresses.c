@@ -136,15 +136,16 @@ struct interface_faults {
 static void add_interface_fault(struct interface_faults *faults, const struct config_resource *r,
                                 const struct address *a, uint64_t group)
 {
-        const char *device = address_ifindex(a) ? address_device(a) : r->device;
-        struct ip network = ip_network(&r->ip, r->prefix);
+        const char *device = address_ifindex(a) ? address_device(a) : config_as_address(r)->device;
+        struct ip network = ip_network(&config_as_address(r)->ip, config_as_address(r)->prefix);
         char object[PROBLEM_OBJECT_SIZE], ip[IP_TEXT];
         size_t i = 0;
 
         if (device[0])
                 text_format(object, sizeof(object), "interface %s", device);
         else
-                text_format(object, sizeof(object), "network %s/%u", ip_format(&network, ip), r->prefix);
+                text_format(object, sizeof(object), "network %s/%u", ip_format(&network, ip),
+                            config_as_address(r)->prefix);
         while (i < faults->count && strcmp(faults->item[i].object, object) != 0)
                 i++;
         if (i == INTERFACE_FAULTS_MAX)
@@ -204,7 +205,9 @@ static void assign_roles(struct core *core, int group, instant now, struct inter
                 if (index == 1 && bit)
                         holder = holder_of(core, group, now, &owner);
                 struct address_role role = {.group = bit, .holder = holder};
-                int link = holder == HOLDER_PEER ? link_on(core, address_device(a), r->ip.family) : -1;
+                int link = holder == HOLDER_PEER
+                                   ? link_on(core, address_device(a), config_as_address(r)->ip.family)
+                                   : -1;
                 const struct ip *peer = link >= 0 ? config_link_local_ip(core->config, link, owner) : NULL;
                 if (peer)
                         role.peer = *peer;

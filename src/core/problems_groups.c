@@ -318,7 +318,8 @@ static void examine_resources(const struct core *core, int group, const struct p
         about.object = object;
         for (size_t i = 0; i < g->resource_count && i < engine_resource_count(core->engine, group); i++) {
                 struct engine_resource_view r = engine_resource(core->engine, group, i);
-                bool expected = here || g->resource[i].promotable || g->resource[i].kind == RESOURCE_MIRROR;
+                bool expected = here || config_as_ocf(&g->resource[i])->promotable ||
+                                g->resource[i].kind == RESOURCE_MIRROR;
                 bool stray = !here && r.stray;
                 const char *text = r.text ? r.text : "";
                 if (!stray && !(expected && strcmp(r.state, "failed") == 0))

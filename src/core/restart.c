@@ -234,7 +234,7 @@ static bool has_plans(const struct config_group *g)
 
         for (size_t i = 0; i < g->resource_count; i++) {
                 const struct config_resource *r = &g->resource[i];
-                if (!r->director || !r->director->ldirectord)
+                if (r->kind != RESOURCE_DIRECTOR || !r->director->ldirectord)
                         continue;
                 int error = plan_take(r->director, &plan, why);
                 plan_free(&plan);

@@ -31,7 +31,7 @@ static int begin(struct core *core, const struct request *c, char *text, size_t 
         const char *kind = resource_kind_name(r->kind);
         if (!core_resource_is_separable(r)) {
                 text_format(text, size, "%s %s cannot be restarted by itself; use %s", kind, r->name,
-                            r->kind == RESOURCE_POSTGRESQL || r->kind == RESOURCE_MARIADB
+                            resource_kind_is_database(r->kind)
                                     ? "'haven database restart'"
                                     : "'haven stop' and 'haven start' for its group");
                 return -EINVAL;

@@ -7,6 +7,7 @@
 
 #include "base/file.h"
 #include "base/log.h"
+#include "config/resource_type.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -80,13 +81,8 @@ static span time_to_listen(const struct config_group *g)
         span most = SPAN_ZERO;
 
         for (size_t i = 0; i < g->resource_count; i++)
-                switch (g->resource[i].kind) {
-                case RESOURCE_SERVICE:
-                case RESOURCE_PROCESS:
-                case RESOURCE_SCRIPT:
-                case RESOURCE_OCF: most = span_max(most, g->resource[i].start_timeout); break;
-                default: break;
-                }
+                if (resource_type_of(&g->resource[i])->runs_user_program)
+                        most = span_max(most, g->resource[i].start_timeout);
         return most;
 }
 

@@ -349,7 +349,7 @@ static void list_unverified(const struct core *core, int group, uint8_t active, 
                         what = storage_unverified(c, g, r);
                 else if (r->kind == RESOURCE_SCRIPT || r->kind == RESOURCE_OCF)
                         what = "any devices and files";
-                else if (!provider_tests_permission(r->provider.kind))
+                else if (!provider_tests_permission(config_as_address(r)->provider.kind))
                         what = "the provider's write permission";
                 if (what)
                         add_unverified(s, what, resource_kind_name(r->kind), r->name);

@@ -131,7 +131,8 @@ static void view_resources(struct core *core, int group, bool here, struct view_
                 if ((size_t)i >= engine_resource_count(core->engine, group))
                         continue;
                 struct engine_resource_view e = engine_resource(core->engine, group, (size_t)i);
-                if (!here && !e.stray && !g->resource[i].promotable && g->resource[i].kind != RESOURCE_MIRROR)
+                if (!here && !e.stray && !config_as_ocf(&g->resource[i])->promotable &&
+                    g->resource[i].kind != RESOURCE_MIRROR)
                         continue;
                 text_copy(r->state, sizeof(r->state), e.state);
                 snprintf(r->text, sizeof(r->text), "%s%s",

@@ -168,7 +168,7 @@ static void target_of(const struct config_group *g, char *text, size_t size)
 
         for (size_t i = g->resource_count; i-- > 0;)
                 if (g->resource[i].kind == RESOURCE_ADDRESS)
-                        ip_format(&g->resource[i].ip, address);
+                        ip_format(&g->resource[i].address.ip, address);
         for (size_t i = g->check_count; i-- > 0;)
                 if (g->check[i].kind == CHECK_TCP || g->check[i].kind == CHECK_TLS)
                         port = g->check[i].port;

@@ -2,6 +2,7 @@
 #include "data/configure.h"
 
 #include "base/text.h"
+#include "config/resource_type.h"
 
 #include <string.h>
 
@@ -23,7 +24,7 @@ static void add_virtual_ips(struct data_addresses *list, const struct config_gro
 {
         for (size_t i = 0; i < g->resource_count; i++)
                 if (g->resource[i].kind == RESOURCE_ADDRESS || g->resource[i].kind == RESOURCE_REALSERVER)
-                        add_address(list, &g->resource[i].ip);
+                        add_address(list, config_resource_ip(&g->resource[i]));
 }
 
 /* Lists the addresses from which the group's nodes can connect. The kernel can choose a virtual IP as the
@@ -37,8 +38,9 @@ static void find_sources(struct data_addresses *list, const struct config *c, co
                 for (size_t k = 0; k < c->group[i].resource_count; k++) {
                         const struct config_resource *r = &c->group[i].resource[k];
 
-                        if (r->kind == RESOURCE_ADDRESS && (r->ip.family == AF_INET6 || r->route_count > 0))
-                                add_address(list, &r->ip);
+                        if (r->kind == RESOURCE_ADDRESS &&
+                            (r->address.ip.family == AF_INET6 || r->address.route_count > 0))
+                                add_address(list, &r->address.ip);
                 }
 }
 
@@ -47,17 +49,17 @@ void data_settings_configure(struct data_settings *s, const struct config *c, co
 {
         text_copy(s->cluster, sizeof(s->cluster), c->cluster);
         text_copy(s->resource, sizeof(s->resource), r->name);
-        text_copy(s->data, sizeof(s->data), r->data);
-        text_copy(s->config, sizeof(s->config), r->settings);
-        text_copy(s->programs, sizeof(s->programs), r->programs);
-        text_copy(s->user, sizeof(s->user), r->user);
-        text_copy(s->ca, sizeof(s->ca), r->replication_ca);
-        s->port = (uint16_t)r->port;
+        text_copy(s->data, sizeof(s->data), config_copy_path(r));
+        text_copy(s->config, sizeof(s->config), config_as_database(r)->config_file);
+        text_copy(s->programs, sizeof(s->programs), config_as_database(r)->programs);
+        text_copy(s->user, sizeof(s->user), config_as_database(r)->user);
+        text_copy(s->ca, sizeof(s->ca), config_as_database(r)->replication_ca);
+        s->port = (uint16_t)config_copy_port(r);
         s->start_timeout = seconds(r->start_timeout);
         s->stop_timeout = seconds(r->stop_timeout);
-        s->tls = r->replication_tls == REPLICATION_TLS_VERIFY    ? DATA_TLS_VERIFY
-                 : r->replication_tls == REPLICATION_TLS_REQUIRE ? DATA_TLS_REQUIRE
-                                                                 : DATA_TLS_PREFER;
+        s->tls = config_as_database(r)->replication_tls == REPLICATION_TLS_VERIFY    ? DATA_TLS_VERIFY
+                 : config_as_database(r)->replication_tls == REPLICATION_TLS_REQUIRE ? DATA_TLS_REQUIRE
+                                                                                     : DATA_TLS_PREFER;
         if (g == NULL || r->kind == RESOURCE_DRBD)
                 return;
         add_virtual_ips(&s->virtual_ips, g);

@@ -189,11 +189,11 @@ static const char *disk_path(struct import *im, const char *text)
 static bool is_disk(const char *device, char *const *part, int parts)
 {
         static const char *const others[] = {"ro", "loop", "bind", "rbind"};
-        struct config_resource r = {.kind = RESOURCE_OCF, .agent = "heartbeat:Filesystem"};
+        struct config_resource r = {.kind = RESOURCE_OCF, .ocf.agent = "heartbeat:Filesystem"};
         char type[64], *environment[] = {type, NULL};
 
         text_format(type, sizeof(type), "fstype=%s", parts > 3 && *part[3] ? part[3] : "ext4");
-        r.environment = environment;
+        r.ocf.parameters = environment;
         for (size_t i = 0; parts > 4 && i < COUNT(others); i++)
                 if (text_has_word(part[4], others[i]))
                         return false;

@@ -62,10 +62,10 @@ static void draft_address(struct pcm *p, struct item *group, struct directive *e
 static bool owns_data(struct import *im, const char *agent, const char *fstype)
 {
         char *environment[] = {(char *)arena_format(&im->arena, "fstype=%s", fstype ? fstype : "ext4"), NULL};
-        struct config_resource r = {.kind = RESOURCE_OCF};
+        struct config_resource r = {.kind = RESOURCE_OCF, .ocf = {.parameters = NULL}};
 
-        r.environment = environment;
-        text_copy(r.agent, sizeof(r.agent), agent);
+        r.ocf.parameters = environment;
+        text_copy(r.ocf.agent, sizeof(r.ocf.agent), agent);
         return ocf_owns_data(&r);
 }
 

@@ -77,7 +77,7 @@ static void set_option(struct tree *t, const struct entry *e, const struct word 
 
 static void take_options(struct tree *t, const struct entry *section, struct mirror_options *ret)
 {
-        struct config_resource r = {0};
+        struct config_resource r = {.kind = RESOURCE_MIRROR, .mirror = {.receivers = NULL}};
         struct target to = {.object = &r};
         const struct word *w;
         char why[256];
@@ -88,9 +88,9 @@ static void take_options(struct tree *t, const struct entry *section, struct mir
         for (size_t i = 0; i < section->child_count; i++)
                 if ((w = find_option(section->child[i]->word)))
                         set_option(t, section->child[i], w, &to);
-        mirror_options_from_config(&r.mirror, ret);
-        command_free(r.mirror.exclude);
-        command_free(r.mirror.on_change);
+        mirror_options_from_config(&r.mirror.options, ret);
+        command_free(r.mirror.options.exclude);
+        command_free(r.mirror.options.on_change);
 }
 
 static void take_setting(struct tree *t, const struct entry *e, struct receive_tree *to)

@@ -58,7 +58,7 @@ static struct address_resource *of(struct resource *r)
 static void follow_with_bgp(struct resource *r, enum address_event event)
 {
         if (event == ADDRESS_EV_TAKEN)
-                bgp_announcement_expect(of(r)->bgp, bgp_med(r->config.bgp.daemon, r->epoch));
+                bgp_announcement_expect(of(r)->bgp, bgp_med(r->config.address.bgp.daemon, r->epoch));
         if (event == ADDRESS_EV_RELEASED || event == ADDRESS_EV_REFUSED || event == ADDRESS_EV_LOST) {
                 bgp_announcement_expect(of(r)->bgp, 0);
                 bgp_remove_routes(r);
@@ -90,7 +90,7 @@ static void on_address(void *user, struct address *a, enum address_event event, 
 
         if (!text)
                 text = "";
-        if (r->config.bgp.daemon) {
+        if (r->config.address.bgp.daemon) {
                 /* Eligibility depends on the BGP sessions, not on the carrier of lo. */
                 if (event == ADDRESS_EV_CARRIER_LOST || event == ADDRESS_EV_CARRIER_BACK)
                         return;
@@ -138,8 +138,9 @@ static void on_cut_off(void *user, bool cut_off, const char *text)
 static struct address_routes routes_of(const struct config_resource *c)
 {
         _Static_assert(ROUTES_MAX <= ADDRESS_ROUTES_MAX, "all have room there");
-        return (struct address_routes){
-                .route = c->route, .count = c->route_count, .table = (uint32_t)c->table};
+        return (struct address_routes){.route = c->address.route,
+                                       .count = c->address.route_count,
+                                       .table = (uint32_t)c->address.table};
 }
 
 /* Outgoing traffic has the node's own MAC address, so switches learn a virtual MAC address only from ARP and
@@ -148,25 +149,26 @@ static struct address_routes routes_of(const struct config_resource *c)
 
 static struct address_options options_of(const struct config_resource *c)
 {
-        bool refresh_mac = config_has_mac(c) && c->announce_interval.us == 0;
+        bool refresh_mac = config_has_mac(c) && c->address.announce_interval.us == 0;
 
-        return (struct address_options){.label = c->label,
-                                        .broadcast = c->broadcast,
-                                        .announce_interval =
-                                                refresh_mac ? MAC_ANNOUNCE_INTERVAL : c->announce_interval,
-                                        .announce_repeat = c->announce_repeat};
+        return (struct address_options){.label = c->address.label,
+                                        .broadcast = c->address.broadcast,
+                                        .announce_interval = refresh_mac ? MAC_ANNOUNCE_INTERVAL
+                                                                         : c->address.announce_interval,
+                                        .announce_repeat = c->address.announce_repeat};
 }
 
 /* Sets the mark from which the routing daemon announces the address in the current epoch (bgp.h). */
 static void mark_for_bgp(struct resource *r)
 {
-        uint32_t med = bgp_med(r->config.bgp.daemon, r->epoch);
-        const struct route route = {.to = r->config.ip, .bits = r->config.prefix, .metric = med};
+        uint32_t med = bgp_med(r->config.address.bgp.daemon, r->epoch);
+        const struct route route = {
+                .to = r->config.address.ip, .bits = r->config.address.prefix, .metric = med};
         struct address_options options = options_of(&r->config);
 
-        options.metric = r->config.bgp.daemon == BGP_FRR ? med : 0;
+        options.metric = r->config.address.bgp.daemon == BGP_FRR ? med : 0;
         address_set_options(of(r)->address, &options);
-        if (r->config.bgp.daemon == BGP_BIRD)
+        if (r->config.address.bgp.daemon == BGP_BIRD)
                 address_set_routes(of(r)->address, &(struct address_routes){.route = &route, .count = 1});
 }
 
@@ -180,25 +182,25 @@ static int init_bgp(struct resource *r)
 
 static int init(struct resource *r)
 {
-        struct address_want want = {.ip = r->config.ip,
-                                    .prefix = r->config.prefix,
-                                    .device = r->config.device,
-                                    .verify = r->config.verify,
-                                    .verify_count = r->config.verify_count,
-                                    .without_arp = r->config.provider.kind != PROVIDER_NONE,
+        struct address_want want = {.ip = r->config.address.ip,
+                                    .prefix = r->config.address.prefix,
+                                    .device = r->config.address.device,
+                                    .verify = r->config.address.verify,
+                                    .verify_count = r->config.address.verify_count,
+                                    .without_arp = r->config.address.provider.kind != PROVIDER_NONE,
                                     .options = options_of(&r->config),
                                     .routes = routes_of(&r->config)};
 
-        memcpy(want.mac.bytes, r->config.mac, sizeof(want.mac.bytes));
+        memcpy(want.mac.bytes, r->config.address.mac, sizeof(want.mac.bytes));
         int error = address_new(r->world->setup.takeover, &want, on_address, r, &of(r)->address);
 
         if (error)
                 return error;
         address_on_cut_off(of(r)->address, on_cut_off);
-        address_skip_probe(of(r)->address, r->config.skip_probe);
-        if (r->config.provider.kind != PROVIDER_NONE)
+        address_skip_probe(of(r)->address, r->config.address.skip_probe);
+        if (r->config.address.provider.kind != PROVIDER_NONE)
                 return address_provider_new(r, &of(r)->provider);
-        return r->config.bgp.daemon ? init_bgp(r) : 0;
+        return r->config.address.bgp.daemon ? init_bgp(r) : 0;
 }
 
 static void done(struct resource *r)
@@ -279,14 +281,14 @@ static int renew(struct resource *r, const struct config_resource *config)
         const struct address_options options = options_of(config);
 
         if (of(r)->bgp) {
-                text_copy(r->config.label, sizeof(r->config.label), config->label);
-                return bgp_announcement_renew(of(r)->bgp, &config->bgp);
+                text_copy(r->config.address.label, sizeof(r->config.address.label), config->address.label);
+                return bgp_announcement_renew(of(r)->bgp, &config->address.bgp);
         }
-        memcpy(r->config.route, config->route, sizeof(r->config.route));
-        r->config.route_count = config->route_count;
-        r->config.table = config->table;
-        r->config.skip_probe = config->skip_probe;
-        address_skip_probe(of(r)->address, config->skip_probe);
+        memcpy(r->config.address.route, config->address.route, sizeof(r->config.address.route));
+        r->config.address.route_count = config->address.route_count;
+        r->config.address.table = config->address.table;
+        r->config.address.skip_probe = config->address.skip_probe;
+        address_skip_probe(of(r)->address, config->address.skip_probe);
         address_set_options(of(r)->address, &options);
         address_set_routes(of(r)->address, &routes);
         return of(r)->provider ? address_provider_renew(of(r)->provider, config) : 0;
@@ -339,10 +341,11 @@ static void raise_for_network(const struct resource *r, const struct problem_sin
                               const struct problem_type *type, const char *cause)
 {
         char object[PROBLEM_OBJECT_SIZE], ip[IP_TEXT];
-        struct ip network = ip_network(&r->config.ip, r->config.prefix);
+        struct ip network = ip_network(&r->config.address.ip, r->config.address.prefix);
         struct problem_sink about = *to;
 
-        text_format(object, sizeof(object), "network %s/%u", ip_format(&network, ip), r->config.prefix);
+        text_format(object, sizeof(object), "network %s/%u", ip_format(&network, ip),
+                    r->config.address.prefix);
         about.group = "";
         about.object = object;
         problem_raise(&about, type, "%s", cause);

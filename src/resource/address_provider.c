@@ -323,7 +323,7 @@ int address_provider_renew(struct address_provider *p, const struct config_resou
                 p->cloud.request = before;
                 return error;
         }
-        p->interval = config->provider.interval;
+        p->interval = config->address.provider.interval;
         p->cloud.state.check_asked = p->check.has_result || p->check.running;
         reconcile_doubt(&p->cloud.state, instant_now());
         refresh(p);
@@ -341,11 +341,11 @@ int address_provider_new(struct resource *r, struct address_provider **ret_provi
                 .cloud = {.permitted_until = permitted_until, .on_reply = on_reply, .user = p},
                 .check = {.what = "the provider's API", .conclusive = span_s(9), .usual = span_s(5)},
                 .timer = loop_timer_new(r->world->setup.loop, report, p)};
-        reconcile_init(&p->cloud.state, r->config.provider.interval);
+        reconcile_init(&p->cloud.state, r->config.address.provider.interval);
         *ret_provider = p;
         int error = p->timer ? address_provider_renew(p, &r->config) : -ENOMEM;
         /* The strings belong to the configuration, which a reload frees. */
-        r->config.provider = (struct config_provider){.kind = r->config.provider.kind};
+        r->config.address.provider = (struct config_provider){.kind = r->config.address.provider.kind};
         return error;
 }
 

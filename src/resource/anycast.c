@@ -51,7 +51,8 @@ static void set_marked(struct resource *r, bool marked)
 
 static int remove_address(const struct resource *r, struct netlink *n)
 {
-        int error = netlink_address_remove(n, &r->config.ip, r->config.prefix, if_nametoindex("lo"));
+        int error = netlink_address_remove(n, &r->config.anycast.ip, r->config.anycast.prefix,
+                                           if_nametoindex("lo"));
 
         return error == -EADDRNOTAVAIL ? 0 : error;
 }
@@ -59,9 +60,9 @@ static int remove_address(const struct resource *r, struct netlink *n)
 /* Adds the address and its mark, or renews their lifetime. */
 static int write_address(const struct resource *r, struct netlink *n, bool marked)
 {
-        bool bird = r->config.bgp.daemon == BGP_BIRD;
-        const struct netlink_address address = {.ip = r->config.ip,
-                                                .prefix = r->config.prefix,
+        bool bird = r->config.anycast.bgp.daemon == BGP_BIRD;
+        const struct netlink_address address = {.ip = r->config.anycast.ip,
+                                                .prefix = r->config.anycast.prefix,
                                                 .ifindex = if_nametoindex("lo"),
                                                 .valid_s = LIFETIME_S,
                                                 .metric = bird     ? 0
@@ -107,7 +108,7 @@ static int clear(struct resource *r)
         int error = netlink_open(&n);
 
         if (!error)
-                error = netlink_route_flush(&n, &r->config.ip);
+                error = netlink_route_flush(&n, &r->config.anycast.ip);
         if (!error)
                 error = remove_address(r, &n);
         netlink_close(&n);
@@ -168,7 +169,7 @@ static int is_present(const struct resource *r)
         if (!result)
                 result = netlink_dump(&n, RTM_GETADDR, interfaces_collect, &all);
         if (!result)
-                result = interfaces_has(&all, if_nametoindex("lo"), &r->config.ip);
+                result = interfaces_has(&all, if_nametoindex("lo"), &r->config.anycast.ip);
         interfaces_free(&all);
         netlink_close(&n);
         return result;
@@ -209,7 +210,7 @@ static bool expired(struct resource *r)
 
 static int renew(struct resource *r, const struct config_resource *config)
 {
-        return bgp_announcement_renew(of(r)->bgp, &config->bgp);
+        return bgp_announcement_renew(of(r)->bgp, &config->anycast.bgp);
 }
 
 static const char *detail(const struct resource *r)

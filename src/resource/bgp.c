@@ -95,14 +95,14 @@ int bgp_remove_routes(const struct resource *r)
         int error = netlink_open(&requests);
 
         if (!error)
-                error = netlink_route_flush(&requests, &r->config.ip);
+                error = netlink_route_flush(&requests, config_resource_ip(&r->config));
         netlink_close(&requests);
         return error;
 }
 
 static const char *daemon_name(const struct bgp_announcement *b)
 {
-        return config_bgp_daemon_name(b->r->config.bgp.daemon);
+        return config_bgp_daemon_name(config_resource_bgp(&b->r->config)->daemon);
 }
 
 static const char *family_name(const struct bgp_announcement *b)
@@ -145,7 +145,9 @@ static void describe_sessions(const struct bgp_announcement *b, char *text, size
                             family_name(b), s->down);
         else
                 text_format(text, size, "%s has no BGP session for %s%s", daemon_name(b), family_name(b),
-                            b->r->config.bgp.sessions[0] ? " that is listed in 'bgp-sessions'" : "");
+                            config_resource_bgp(&b->r->config)->sessions[0]
+                                    ? " that is listed in 'bgp-sessions'"
+                                    : "");
 }
 
 const char *bgp_announcement_text(struct bgp_announcement *b)
@@ -242,9 +244,12 @@ int bgp_announcement_new(struct resource *r, struct bgp_announcement **ret_annou
 
         if (!b)
                 return -ENOMEM;
-        *b = (struct bgp_announcement){.r = r, .client.ip = r->config.ip, .missing_since = INSTANT_NEVER};
+        *b = (struct bgp_announcement){
+                .r = r, .client.ip = *config_resource_ip(&r->config), .missing_since = INSTANT_NEVER};
         b->client.changed = loop_timer_new(r->world->setup.loop, on_changed, b);
-        int error = b->client.changed ? bgp_daemon_attach(r->world, &r->config.bgp, &b->client) : -ENOMEM;
+        int error = b->client.changed
+                            ? bgp_daemon_attach(r->world, config_resource_bgp(&r->config), &b->client)
+                            : -ENOMEM;
         if (error) {
                 bgp_announcement_free(b);
                 return error;
@@ -264,10 +269,11 @@ void bgp_announcement_free(struct bgp_announcement *b)
 
 int bgp_announcement_renew(struct bgp_announcement *b, const struct config_bgp *config)
 {
+        struct config_resource *own = &b->r->config;
         int error = bgp_daemon_attach(b->r->world, config, &b->client);
 
         if (!error)
-                b->r->config.bgp = *config;
+                *(own->kind == RESOURCE_ANYCAST ? &own->anycast.bgp : &own->address.bgp) = *config;
         return error;
 }
 

@@ -103,9 +103,9 @@ static void name_nodes(struct database *c, const struct config_group *g)
         c->named = nodes_of(c, g);
         for (size_t i = 0; i < config->node_count; i++) {
                 const struct config_node *n = &config->node[i];
-                const struct ip *ip = c->r.config.link > 1 && (size_t)c->r.config.link <= n->address_count
-                                              ? &n->address[c->r.config.link - 1]
-                                              : config_node_ip(n);
+                int link = config_as_drbd(&c->r.config)->link;
+                const struct ip *ip = link > 1 && (size_t)link <= n->address_count ? &n->address[link - 1]
+                                                                                   : config_node_ip(n);
                 if (!(c->named >> i & 1))
                         memset(&c->node[i], 0, sizeof(c->node[i]));
                 if (!(c->named >> i & 1) || !n->name[0])
@@ -128,12 +128,12 @@ static void set_disk(const struct database *c, struct data_settings *s)
         if (c->r.config.kind != RESOURCE_DRBD)
                 return;
         text_copy(s->user, sizeof(s->user), "root");
-        text_copy(s->disk, sizeof(s->disk), c->r.config.disk);
-        s->keep = c->r.config.keep;
+        text_copy(s->disk, sizeof(s->disk), c->r.config.drbd.disk);
+        s->keep = c->r.config.drbd.keep;
         const struct config_resource *mounted = g ? config_filesystem(g) : NULL;
         if (mounted)
                 text_copy(s->filesystem, sizeof(s->filesystem),
-                          mounted->fstype[0] ? mounted->fstype : "ext4");
+                          mounted->filesystem.fstype[0] ? mounted->filesystem.fstype : "ext4");
 }
 
 static void make_settings(const struct database *c, struct data_settings *s)
@@ -576,19 +576,10 @@ static void copies(struct resource *r, const struct cluster_copies *wish, bool r
 
 static int renew(struct resource *r, const struct config_resource *config)
 {
-        memcpy(r->config.data, config->data, sizeof(config->data));
-        memcpy(r->config.settings, config->settings, sizeof(config->settings));
-        memcpy(r->config.programs, config->programs, sizeof(config->programs));
-        memcpy(r->config.user, config->user, sizeof(config->user));
-        memcpy(r->config.disk, config->disk, sizeof(config->disk));
-        memcpy(r->config.replication_ca, config->replication_ca, sizeof(config->replication_ca));
-        r->config.replication_tls = config->replication_tls;
-        memcpy(r->config.replica, config->replica, sizeof(config->replica));
-        r->config.replica_count = config->replica_count;
-        r->config.synchronous_strict = config->synchronous_strict;
-        r->config.port = config->port;
-        r->config.link = config->link;
-        r->config.keep = config->keep;
+        if (config->kind == RESOURCE_DRBD)
+                r->config.drbd = config->drbd;
+        else
+                r->config.database = config->database;
         of(r)->of = NULL;
         return 0;
 }

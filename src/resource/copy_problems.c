@@ -210,7 +210,7 @@ void copy_problems(struct copy_health *h, const struct resource *r, const struct
                         "check the server's load, its free connection slots and its Unix socket");
         if (view->is.full) {
                 problem_raise(to, &disk_full, "the disk that holds %s or its log is almost full",
-                              r->config.data);
+                              config_copy_path(&r->config));
         } else if (h->first_failed.us != 0 && !primary_is_offline(r, want)) {
                 struct problem *p = problem_raise(to, &server_failing, "%s",
                                                   h->failure[0] ? h->failure : "the server has failed");

@@ -145,7 +145,7 @@ static const struct config_director *find_config(const struct resource *r)
         for (size_t i = 0; i < c->group_count; i++)
                 for (size_t k = 0; k < c->group[i].resource_count; k++) {
                         const struct config_resource *its = &c->group[i].resource[k];
-                        if (its->director && strcmp(c->group[i].name, r->group) == 0 &&
+                        if (its->kind == RESOURCE_DIRECTOR && strcmp(c->group[i].name, r->group) == 0 &&
                             strcmp(its->name, r->config.name) == 0)
                                 return its->director;
                 }
@@ -262,8 +262,8 @@ static bool serves(void *user, const struct ip *ip)
         for (size_t i = 0; i < c->group_count; i++) {
                 const struct config_group *g = &c->group[i];
                 for (size_t k = 0; k < g->resource_count; k++)
-                        if (g->resource[k].kind == RESOURCE_REALSERVER && ip_equal(&g->resource[k].ip, ip) &&
-                            is_of(g, r->world->setup.self))
+                        if (g->resource[k].kind == RESOURCE_REALSERVER &&
+                            ip_equal(&g->resource[k].realserver.ip, ip) && is_of(g, r->world->setup.self))
                                 return true;
         }
         return false;
@@ -425,13 +425,6 @@ static void readiness(struct resource *r, const struct problem_sink *to)
                 p->disqualifies = false;
         }
         director_problems(d->director, to);
-}
-
-bool director_resource_is(const struct config_director *a, const struct config_director *b)
-{
-        return !a == !b &&
-               (!a || (!strcmp(a->sync_interface, b->sync_interface) && a->sync_id == b->sync_id &&
-                       a->sweep == b->sweep && a->backend == b->backend && a->masquerade == b->masquerade));
 }
 
 struct director *resource_director(const struct resource *r)

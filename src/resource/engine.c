@@ -67,7 +67,7 @@ static void on_made(void *user)
                 for (size_t j = 0; j < group_run_count(e->group[i]); j++) {
                         const struct resource *r = group_run_resource(e->group[i], j);
                         if (r->unfit)
-                                on_report(e, e->group[i], ENGINE_UNFIT, RESOURCE_KINDS,
+                                on_report(e, e->group[i], ENGINE_UNFIT, RESOURCE_NONE,
                                           resource_address(r) ? story(r) : r->config.name);
                 }
 }

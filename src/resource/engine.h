@@ -73,7 +73,7 @@ struct engine_report {
         enum engine_report_kind kind;
         int group; /* An index into config.group. */
         struct engine_epoch epoch;
-        enum resource_kind resource; /* The type of the resource for ENGINE_NOTE, otherwise RESOURCE_KINDS. */
+        enum resource_kind resource; /* The type of the resource for ENGINE_NOTE, otherwise RESOURCE_NONE. */
         const char *text;            /* The reason, for operators; valid only during the callback. */
 };
 

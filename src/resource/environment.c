@@ -33,17 +33,18 @@ static bool add(char **env, size_t *n, const char *name, const char *format, ...
 
 char **resource_environment(const struct resource *r, bool for_action)
 {
+        const struct config_process_resource *process = config_as_process(&r->config);
         const struct config *c = r->world->setup.config;
         size_t n = 0;
 
-        while (r->config.environment[n])
+        while (process->environment && process->environment[n])
                 n++;
         char **env = calloc(n + OWN_MAX + 1, sizeof(*env));
         if (!env)
                 return NULL;
         bool ok = true;
         for (size_t i = 0; i < n && ok; i++)
-                ok = (env[i] = strdup(r->config.environment[i])) != NULL;
+                ok = (env[i] = strdup(process->environment[i])) != NULL;
         if (for_action)
                 ok = ok && add(env, &n, "LC_ALL", "C");
         ok = ok && add(env, &n, "PATH", "%s", CHILD_SEARCH_PATH) &&
@@ -51,7 +52,7 @@ char **resource_environment(const struct resource *r, bool for_action)
              add(env, &n, "HAVEN_RESOURCE", "%s", r->config.name) &&
              add(env, &n, "HAVEN_NODE", "%s", c->node[r->world->setup.self].name) &&
              add(env, &n, "HAVEN_CLUSTER", "%s", c->cluster) &&
-             (r->config.resumable || add(env, &n, "HAVEN_EPOCH", "%u.%u", r->epoch.term, r->epoch.n));
+             (process->resumable || add(env, &n, "HAVEN_EPOCH", "%u.%u", r->epoch.term, r->epoch.n));
         if (ok)
                 return env;
         strings_free(env);

@@ -44,7 +44,7 @@ static void name_claim(const struct program *p, char *text, size_t size)
 {
         const struct engine_setup *setup = &p->r.world->setup;
 
-        if (p->r.config.guard != DISK_GUARD_CLUSTER)
+        if (p->r.config.filesystem.guard != DISK_GUARD_CLUSTER)
                 text_format(text, size, "claim=%u.%d.%u.%u", text_id(setup->config->cluster), setup->self,
                             p->r.epoch.term, p->r.epoch.n);
         else
@@ -68,14 +68,15 @@ static char *key_command(const struct config_resource *c)
 {
         size_t size = sizeof("keycommand="), used;
 
-        for (char **word = c->argv; word && *word; word++)
+        for (char **word = c->filesystem.key_command; word && *word; word++)
                 size += strlen(*word) + 1;
         char *text = malloc(size);
         if (!text)
                 return NULL;
         used = text_format(text, size, "keycommand=");
-        for (char **word = c->argv; word && *word; word++)
-                used += text_format(text + used, size - used, "%s%s", word == c->argv ? "" : "\n", *word);
+        for (char **word = c->filesystem.key_command; word && *word; word++)
+                used += text_format(text + used, size - used, "%s%s",
+                                    word == c->filesystem.key_command ? "" : "\n", *word);
         return text;
 }
 
@@ -104,11 +105,12 @@ static char *managed_mount_points(const struct program *p)
 char **filesystem_environment(const struct program *p, const struct agent_call *call)
 {
         const struct config_resource *c = &p->r.config;
-        char nodes[NODES_MAX * (NAME_SIZE + 1) + 8], claim[64], lease[sizeof(c->lease) + 16];
+        char nodes[NODES_MAX * (NAME_SIZE + 1) + 8], claim[64], lease[sizeof(c->filesystem.lease) + 16];
         char record[PROGRAM_PATH], gone[NODES_MAX * (NAME_SIZE + 1) + 8];
-        char device[sizeof(c->disk) + 16], directory[sizeof(c->name) + 16], type[sizeof(c->fstype) + 16],
-                options[sizeof(c->mount_options) + 16], own[PROGRAM_PATH + 8], owing[NAME_SIZE + 8],
-                key[sizeof(c->key) + 8], *command = key_command(c), *managed = managed_mount_points(p);
+        char device[sizeof(c->filesystem.device) + 16], directory[sizeof(c->name) + 16],
+                type[sizeof(c->filesystem.fstype) + 16], options[sizeof(c->filesystem.mount_options) + 16],
+                own[PROGRAM_PATH + 8], owing[NAME_SIZE + 8], key[sizeof(c->filesystem.key) + 8],
+                *command = key_command(c), *managed = managed_mount_points(p);
         char *parameters[] = {device, directory, type,  options, own,     gone,    nodes,
                               claim,  lease,     owing, key,     command, managed, NULL};
         struct config_resource as_agent = *c;
@@ -119,15 +121,15 @@ char **filesystem_environment(const struct program *p, const struct agent_call *
         name_all(p, nodes, sizeof(nodes));
         name_claim(p, claim, sizeof(claim));
         name_owing(p, owing, sizeof(owing));
-        text_format(lease, sizeof(lease), "lease=%s", c->lease);
-        text_format(key, sizeof(key), "key=%s", c->key);
-        text_format(device, sizeof(device), "device=%s", c->disk);
+        text_format(lease, sizeof(lease), "lease=%s", c->filesystem.lease);
+        text_format(key, sizeof(key), "key=%s", c->filesystem.key);
+        text_format(device, sizeof(device), "device=%s", c->filesystem.device);
         text_format(directory, sizeof(directory), "directory=%s", c->name);
-        text_format(type, sizeof(type), "fstype=%s", c->fstype);
-        text_format(options, sizeof(options), "options=%s", c->mount_options);
+        text_format(type, sizeof(type), "fstype=%s", c->filesystem.fstype);
+        text_format(options, sizeof(options), "options=%s", c->filesystem.mount_options);
         text_format(own, sizeof(own), "record=%s", record);
-        text_copy(as_agent.agent, sizeof(as_agent.agent), "haven:filesystem");
-        as_agent.environment = parameters;
+        as_agent.kind = RESOURCE_OCF;
+        as_agent.ocf = (struct config_ocf_resource){.agent = "haven:filesystem", .parameters = parameters};
         own_call.resource = &as_agent;
         char **environment = command && managed ? agent_environment(&own_call) : NULL;
         free(command);

@@ -38,20 +38,20 @@ char **gluster_environment(const struct program *p, const struct agent_call *cal
         const struct config_resource *c = &p->r.config;
         int64_t dead = (p->r.world->setup.config->dead.us + 999999) / 1000000;
         char nodes[NODES_MAX * (NAME_SIZE + IP_TEXT + 2) + 8], volume[NAME_SIZE + 8], mount[320], brick[320],
-                ping[32], arbiter[16], options[sizeof(c->mount_options) + 8];
+                ping[32], arbiter[16], options[sizeof(c->gluster.mount_options) + 8];
         char *parameters[] = {volume, mount, brick, nodes, ping, arbiter, options, NULL};
         struct config_resource as_agent = *c;
         struct agent_call own_call = *call;
 
         name_nodes(p, nodes, sizeof(nodes));
         text_format(volume, sizeof(volume), "volume=%s", c->name);
-        name_path("mount", c->directory, "/srv", c->name, mount, sizeof(mount));
-        name_path("brick", c->disk, "/var/lib/gluster", c->name, brick, sizeof(brick));
+        name_path("mount", c->gluster.mount_point, "/srv", c->name, mount, sizeof(mount));
+        name_path("brick", c->gluster.brick, "/var/lib/gluster", c->name, brick, sizeof(brick));
         text_format(ping, sizeof(ping), "ping=%lld", (long long)(dead > PING_LEAST ? dead : PING_LEAST));
-        text_format(arbiter, sizeof(arbiter), "arbiter=%d", c->names_only);
-        text_format(options, sizeof(options), "options=%s", c->mount_options);
-        text_copy(as_agent.agent, sizeof(as_agent.agent), "haven:gluster");
-        as_agent.environment = parameters;
+        text_format(arbiter, sizeof(arbiter), "arbiter=%d", c->gluster.names_only);
+        text_format(options, sizeof(options), "options=%s", c->gluster.mount_options);
+        as_agent.kind = RESOURCE_OCF;
+        as_agent.ocf = (struct config_ocf_resource){.agent = "haven:gluster", .parameters = parameters};
         own_call.resource = &as_agent;
         return agent_environment(&own_call);
 }

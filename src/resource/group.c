@@ -44,7 +44,7 @@ void group_set_state(struct group_run *g, enum group_state state)
 
 void group_report(struct group_run *g, enum engine_report_kind kind, const char *text)
 {
-        g->on_report(g->user, g, kind, RESOURCE_KINDS, text);
+        g->on_report(g->user, g, kind, RESOURCE_NONE, text);
 }
 
 void group_report_note(struct group_run *g, enum resource_kind resource, const char *text)
@@ -190,8 +190,8 @@ static bool is_missed(const struct resource *r)
 {
         enum resource_kind kind = r->config.kind;
 
-        return (r->state == RESOURCE_STOPPED || r->state == RESOURCE_FAILED) && kind != RESOURCE_ADDRESS &&
-               kind != RESOURCE_REALSERVER && kind != RESOURCE_ANYCAST && kind != RESOURCE_DIRECTOR &&
+        return (r->state == RESOURCE_STOPPED || r->state == RESOURCE_FAILED) &&
+               !resource_type_of(&r->config)->restarts_alone &&
                (kind != RESOURCE_SCRIPT || r->config.status_interval.us > 0);
 }
 
@@ -605,16 +605,12 @@ static bool starts_with_verb(const char *text)
 }
 
 /* Returns the separator between the name of the resource and `text` in a message. The separator is a space if
- * `text` continues the sentence, and a colon if `text` is a message of its own. For the resource types listed
- * below, an informational event is always a message of its own. */
+ * `text` continues the sentence, and a colon if `text` is a message of its own. For most resource types,
+ * an informational event is always a message of its own. */
 static const char *separator(const struct resource *r, enum resource_event event, const char *text)
 {
-        enum resource_kind kind = r->config.kind;
         bool alone = (event == RESOURCE_EV_NOTE || event == RESOURCE_EV_STRAY_GONE) &&
-                     (kind == RESOURCE_SERVICE || kind == RESOURCE_PROCESS || kind == RESOURCE_SCRIPT ||
-                      kind == RESOURCE_OCF || kind == RESOURCE_FILESYSTEM || kind == RESOURCE_NFS ||
-                      kind == RESOURCE_GLUSTER || kind == RESOURCE_REALSERVER || kind == RESOURCE_MARIADB ||
-                      kind == RESOURCE_POSTGRESQL || kind == RESOURCE_DRBD);
+                     !resource_type_of(&r->config)->notes_follow_name;
 
         return !text[0] ? "" : alone || !starts_with_verb(text) ? ": " : " ";
 }

@@ -5,7 +5,8 @@ static void lease(struct resource *r)
 {
         /* An address is already on its interface while its start waits for a cloud provider. */
         bool holds = r->state == RESOURCE_STARTED ||
-                     (r->state == RESOURCE_STARTING && r->config.provider.kind != PROVIDER_NONE);
+                     (r->state == RESOURCE_STARTING &&
+                      config_as_address(&r->config)->provider.kind != PROVIDER_NONE);
 
         if (r->kind->lease && holds)
                 r->kind->lease(r);

@@ -45,7 +45,7 @@ void group_thaw(struct group_run *g)
 
 static bool can_freeze(const struct resource *r)
 {
-        enum freeze_method method = config_freeze_method(r->config.kind);
+        enum freeze_method method = resource_type_of(&r->config)->freeze;
 
         /* An address is removed as soon as the lease has expired, so it may be stopped already. */
         return method == FREEZE_BY_STOP || (method != FREEZE_IMPOSSIBLE && r->state == RESOURCE_STARTED);
@@ -74,7 +74,7 @@ void group_run_release_early(struct group_run *g)
 
 bool group_stops_after_release(const struct group_run *g, const struct resource *r)
 {
-        return r->config.warm || (g->early && config_freeze_method(r->config.kind) == FREEZE_BY_CGROUP);
+        return r->config.warm || (g->early && resource_type_of(&r->config)->freeze == FREEZE_BY_CGROUP);
 }
 
 void resource_freeze_ended(struct resource *r, const char *error)
@@ -109,7 +109,7 @@ bool group_step_freezing(struct group_run *g)
         }
         for (size_t i = g->count; i-- > 0;) {
                 struct resource *r = g->resource[i];
-                if (config_freeze_method(r->config.kind) == FREEZE_BY_STOP && group_must_stop(r, false))
+                if (resource_type_of(&r->config)->freeze == FREEZE_BY_STOP && group_must_stop(r, false))
                         return group_stop_one(g, r);
         }
         if (done) {

@@ -59,7 +59,7 @@ bool group_run_maintenance_forbids_change(const struct group_run *g)
 
         for (size_t i = 0; i < g->count; i++) {
                 const struct resource *r = g->resource[i];
-                active |= r->kind->copies || r->kind->follow || r->config.promotable;
+                active |= r->kind->copies || r->kind->follow || config_as_ocf(&r->config)->promotable;
         }
         return active && group_restart_meets_maintenance(g);
 }

@@ -128,12 +128,12 @@ static int run_agent(struct group_migration *m, struct program *p)
 
         /* At check level 10 (OCF_CHECK_LEVEL), the agent's validate-all action examines the node, and not
          * only the parameters. */
-        config.check_level = 10;
+        config.ocf.check_level = 10;
         text_format(source, sizeof(source), "OCF_RESKEY_CRM_meta_migrate_source=%s", sends ? self : m->peer);
         text_format(target, sizeof(target), "OCF_RESKEY_CRM_meta_migrate_target=%s", sends ? m->peer : self);
         const struct agent_call call = {.resource = &config,
                                         .action = verbs[m->step],
-                                        .timeout = sends ? config.migration_timeout
+                                        .timeout = sends ? config.ocf.migration_timeout
                                                          : p->how->limit(p, PROGRAM_START),
                                         .node = self,
                                         .tools = tools_for_agent(&p->r),
@@ -142,7 +142,7 @@ static int run_agent(struct group_migration *m, struct program *p)
                                    .cgroup = sends ? sender_cgroup(p, cgroup) : p->cgroup,
                                    .timeout = call.timeout};
 
-        agent_path(config.agent, agent);
+        agent_path(config.ocf.agent, agent);
         agent_make_notes();
         if (p->cgroup[0] &&
             (resource_cgroup_make(p->cgroup) != 0 || resource_cgroup_make(want.cgroup) != 0)) {
@@ -163,7 +163,7 @@ static void begin_step(struct group_migration *m, struct program *p)
                 return;
         }
         m->end_expected = instant_add(
-                instant_now(), span_add(p->r.config.migration_timeout, p->how->limit(p, PROGRAM_START)));
+                instant_now(), span_add(p->r.config.ocf.migration_timeout, p->how->limit(p, PROGRAM_START)));
         p->r.state = RESOURCE_UNKNOWN;
         p->r.unclear = false;
         text_format(p->r.text, sizeof(p->r.text), "live migration %s %s", is_source(m) ? "to" : "from",

@@ -68,18 +68,16 @@ static bool belongs_to_running_group(const struct group_run *g, const struct res
 }
 
 /* Returns true if a node that does not own the group must probe whether `r` is running there. A warm resource
- * or a systemd unit is allowed to run on such a node, unless the group has `exclusive = data`. The resource
- * types that are not listed below need no probe: either only haven can start them, or haven monitors them on
- * every node all the time. */
+ * or a systemd unit is allowed to run on such a node, unless the group has `exclusive = data`. Some resource
+ * types need no probe: either only haven can start them, or haven monitors them on every node all the time.
+ */
 static bool is_probed(const struct group_run *g, const struct resource *r)
 {
         enum resource_kind kind = r->config.kind;
 
         if (!g->data && (r->config.warm || kind == RESOURCE_SERVICE))
                 return false;
-        return kind == RESOURCE_ADDRESS || kind == RESOURCE_SERVICE || kind == RESOURCE_SCRIPT ||
-               kind == RESOURCE_OCF || kind == RESOURCE_FILESYSTEM || kind == RESOURCE_NFS ||
-               kind == RESOURCE_ANYCAST;
+        return resource_type_of(&r->config)->probed_on_standby;
 }
 
 void group_probe(struct group_run *g)

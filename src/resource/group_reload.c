@@ -31,10 +31,8 @@ static void take_limits(struct resource *r, const struct config_resource *config
         r->config.stop_timeout = config->stop_timeout;
         r->config.status_timeout = config->status_timeout;
         r->config.status_interval = config->status_interval;
-        r->config.ready_after = config->ready_after;
-        r->config.check_level = config->check_level;
-        memcpy(r->config.runs_in, config->runs_in, sizeof(config->runs_in));
-        r->config.migration_timeout = config->migration_timeout;
+        if (resource_type_of(config)->update)
+                resource_type_of(config)->update(&r->config, config);
         if (r->kind->renew) {
                 int error = r->kind->renew(r, config);
                 if (error)
@@ -83,8 +81,7 @@ static size_t position(struct resource *const *list, size_t count, const struct 
 
 static bool is_address(const struct resource *r)
 {
-        return r->config.kind == RESOURCE_ADDRESS || r->config.kind == RESOURCE_REALSERVER ||
-               r->config.kind == RESOURCE_ANYCAST;
+        return resource_type_of(&r->config)->is_address;
 }
 
 /* Returns true if the resource `later` depends on `earlier`, so that `later` has to be stopped while
@@ -94,12 +91,9 @@ static bool is_address(const struct resource *r)
  * group. */
 static bool depends_on(const struct resource *later, const struct resource *earlier)
 {
-        enum resource_kind kind = later->config.kind;
-
         if (is_address(later))
                 return false;
-        return !is_address(earlier) ||
-               (!resource_kind_is_copy(kind) && kind != RESOURCE_MIRROR && kind != RESOURCE_DIRECTOR);
+        return !is_address(earlier) || !resource_type_of(&later->config)->ignores_addresses;
 }
 
 /* Returns true if `list[i]`, whose own settings are unchanged, has to be restarted because of changes to the
@@ -352,11 +346,11 @@ static bool has_lesser(const struct group_run *g)
         return false;
 }
 
-/* Returns true if a resource of type `kind` makes this node ineligible. RESOURCE_KINDS matches any type. */
+/* Returns true if a resource of type `kind` makes this node ineligible. RESOURCE_NONE matches any type. */
 static bool has_unfit(const struct group_run *g, enum resource_kind kind)
 {
         for (size_t i = 0; i < g->count; i++)
-                if (g->resource[i]->unfit && (kind == RESOURCE_KINDS || g->resource[i]->config.kind == kind))
+                if (g->resource[i]->unfit && (kind == RESOURCE_NONE || g->resource[i]->config.kind == kind))
                         return true;
         return false;
 }
@@ -400,7 +394,7 @@ int group_run_reload(struct group_run *g, const struct config_group *config)
                 begin_reloading(g);
         if (g->state == GROUP_PROBING || (g->state == GROUP_IDLE && g->leaving_count > 0))
                 group_probe(g);
-        if (was_unfit && !has_unfit(g, RESOURCE_KINDS))
+        if (was_unfit && !has_unfit(g, RESOURCE_NONE))
                 group_report(g, ENGINE_FIT,
                              "a reload has replaced the file system that could not be mounted");
         if (was_lesser && !has_lesser(g))
@@ -415,10 +409,7 @@ int group_run_reload(struct group_run *g, const struct config_group *config)
  * or device. Returns true otherwise, and for all other resource types. */
 static bool is_same_copy(const struct config_resource *a, const struct config_resource *b)
 {
-        return !resource_kind_is_copy(a->kind) ||
-               (strcmp(a->data, b->data) == 0 && strcmp(a->settings, b->settings) == 0 &&
-                strcmp(a->programs, b->programs) == 0 && strcmp(a->disk, b->disk) == 0 &&
-                a->port == b->port && a->link == b->link);
+        return !resource_type_of(a)->same_server || resource_type_of(a)->same_server(a, b);
 }
 
 bool group_resources_differ(const struct config_group *a, const struct config_group *b)

@@ -8,6 +8,7 @@
 #pragma once
 
 #include "config/config.h"
+#include "config/resource_type.h"
 #include "resource/engine.h"
 #include "resource/handle.h"
 
@@ -191,22 +192,12 @@ struct resource {
         char text[RESOURCE_TEXT];
 };
 
-extern const struct kind kind_address;
-extern const struct kind kind_anycast;
-extern const struct kind kind_service;
-extern const struct kind kind_process;
-extern const struct kind kind_script;
-extern const struct kind kind_director;
-extern const struct kind kind_realserver;
-extern const struct kind kind_postgresql;
-extern const struct kind kind_mariadb;
-extern const struct kind kind_drbd;
-extern const struct kind kind_ocf;
-extern const struct kind kind_filesystem;
-extern const struct kind kind_mirror;
-extern const struct kind kind_nfs;
-extern const struct kind kind_gluster;
-extern const struct kind kind_promotable;
+#define RESOURCE_TYPE(constant, descriptor, driver) extern const struct kind driver;
+#include RESOURCE_LIST
+#undef RESOURCE_TYPE
+extern const struct kind kind_promotable; /* Replaces kind_ocf if promotable = yes. */
+/* The driver of each type, indexed by enum resource_kind. */
+extern const struct kind *const resource_drivers[];
 
 /* Returns the address object of an `address` resource, or NULL for other types. */
 struct address *resource_address(const struct resource *r);
@@ -218,8 +209,6 @@ struct director *resource_director(const struct resource *r);
 const struct copy_view *resource_copy(const struct resource *r);
 /* Returns the status text of a `mirror` resource, or NULL for other types. */
 const char *mirror_text(const struct resource *r);
-/* Returns true if `a` and `b` differ only in settings that a running director can apply. */
-bool director_resource_is(const struct config_director *a, const struct config_director *b);
 
 int resource_new(struct resource_world *world, const char *group, const struct config_resource *config,
                  resource_event_fn *on_event, void *user, struct resource **ret_resource);

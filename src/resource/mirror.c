@@ -64,8 +64,8 @@ static struct mirror_want wanted(const struct mirrored *m)
          * machine. */
         struct mirror_want w = {.goal = MIRROR_FOLLOW,
                                 .settle_ms = (uint32_t)(m->r.config.stop_timeout.us / 3000),
-                                .loss_ms = m->r.config.loss.us / 1000,
-                                .rate = (uint64_t)m->r.config.rate};
+                                .loss_ms = m->r.config.mirror.loss.us / 1000,
+                                .rate = (uint64_t)m->r.config.mirror.rate};
         char why[RESOURCE_TEXT];
 
         text_format(w.epoch, sizeof(w.epoch), "%u.%u", epoch.term, epoch.n);
@@ -170,7 +170,7 @@ static void describe(struct mirrored *m)
                 n += text_format(m->text + n, sizeof(m->text) - n, "%s%s ", n ? "; " : "", r->node);
                 n += put_lag(m->text + n, sizeof(m->text) - n, r->unfinished, r->behind_ms);
         }
-        for (char **name = m->r.config.argv; name && *name && s->role == MIRROR_LEADS; name++)
+        for (char **name = m->r.config.mirror.receivers; name && *name && s->role == MIRROR_LEADS; name++)
                 if (!mirror_is_connected(s, *name))
                         n += text_format(
                                 m->text + n, sizeof(m->text) - n,
@@ -274,7 +274,7 @@ static void make_settings(const struct mirrored *m, struct mirror_settings *s)
         uint8_t secret[SECRET_BYTES];
         size_t n = 0;
 
-        *s = (struct mirror_settings){.port = (uint16_t)m->r.config.port, .options = m->options};
+        *s = (struct mirror_settings){.port = (uint16_t)m->r.config.mirror.port, .options = m->options};
         text_copy(s->cluster, sizeof(s->cluster), setup->config->cluster);
         text_copy(s->node, sizeof(s->node), setup->config->node[setup->self].name);
         text_copy(s->path, sizeof(s->path), m->r.config.name);
@@ -284,7 +284,7 @@ static void make_settings(const struct mirrored *m, struct mirror_settings *s)
         text_copy(s->run_dir, sizeof(s->run_dir), setup->run_dir);
         if (ip)
                 ip_format(ip, s->address);
-        for (char **name = m->r.config.argv; name && *name; name++)
+        for (char **name = m->r.config.mirror.receivers; name && *name; name++)
                 n += text_format(s->receivers + n, sizeof(s->receivers) - n, "%s ", *name);
         secret_of_mirrors(setup->data_secret, secret);
         sodium_bin2hex(s->secret, sizeof(s->secret), secret, sizeof(secret));
@@ -383,10 +383,10 @@ static int init(struct resource *r)
 {
         struct mirrored *m = of(r);
 
-        mirror_options_from_config(&r->config.mirror, &m->options);
+        mirror_options_from_config(&r->config.mirror.options, &m->options);
         /* Clear the copied options, because their pointers refer to memory of the configuration, which a
          * reload frees. */
-        r->config.mirror = (struct config_mirror){0};
+        r->config.mirror.options = (struct config_mirror){0};
         m->owner = m->named = m->successor = -1;
         m->level = m->received = m->attempted = INSTANT_LONG_AGO;
         r->unfit = true; /* The node is ineligible until haven-mirror has scanned the files. */
@@ -481,15 +481,16 @@ static void follow(struct resource *r, int owner, struct engine_epoch epoch, boo
 
 static int renew(struct resource *r, const struct config_resource *config)
 {
-        r->config.loss = config->loss;
-        r->config.rate = config->rate; /* follow() sends the new rate to haven-mirror. */
-        r->config.port = config->port; /* follow() restarts haven-mirror if the port or options differ. */
-        mirror_options_from_config(&config->mirror, &of(r)->options);
-        char **receivers = strings_copy(config->argv);
+        r->config.mirror.loss = config->mirror.loss;
+        r->config.mirror.rate = config->mirror.rate; /* follow() sends the new rate to haven-mirror. */
+        r->config.mirror.port =
+                config->mirror.port; /* follow() restarts haven-mirror if the port or options differ. */
+        mirror_options_from_config(&config->mirror.options, &of(r)->options);
+        char **receivers = strings_copy(config->mirror.receivers);
         if (!receivers)
                 return -ENOMEM;
-        strings_free(r->config.argv);
-        r->config.argv = receivers; /* follow() also applies changed receivers. */
+        strings_free(r->config.mirror.receivers);
+        r->config.mirror.receivers = receivers; /* follow() also applies changed receivers. */
         return 0;
 }
 

@@ -300,7 +300,8 @@ static void explain_lag(const struct mirrored *m, bool known, char *why, size_t 
                 n = text_format(why, size, "the files on this node might be outdated");
         else
                 n = text_format(why, size, "replication lag of %s exceeds the limit (setting loss = %s)",
-                                duration_readable(loss_of(m), loss), span_format(m->r.config.loss, most));
+                                duration_readable(loss_of(m), loss),
+                                span_format(m->r.config.mirror.loss, most));
         if (!mirror_has_primary(m))
                 n += text_format(why + n, size - n, "; start the other nodes, " OR_ACCEPT, m->r.config.name);
         if (mirror_has_primary(m) && !m->said.connected && m->said.text[0])
@@ -333,7 +334,7 @@ bool mirror_is_current(struct mirrored *m, char *why, size_t size)
         /* Even an up-to-date replica confirms its state only every TALKS_EVERY. While the owner is online, do
          * not count that much time as lag. */
         span young = m->owner == self || mirror_has_primary(m) ? TALKS_EVERY : SPAN_ZERO;
-        if ((known && span_sub(loss_of(m), young).us <= m->r.config.loss.us) ||
+        if ((known && span_sub(loss_of(m), young).us <= m->r.config.mirror.loss.us) ||
             is_ahead_of_last_primary(m, &all))
                 return true;
         explain_lag(m, known, why, size);
@@ -353,7 +354,8 @@ static bool suffices_for_switchover(const struct mirrored *m)
 
         return m->planned && mirror_has_primary(m) && !failed && (ahead < 0 || ahead == m->owner) &&
                m->received.us != INSTANT_LONG_AGO.us &&
-               span_sub(span_between(m->received, m->owner_was), TALKS_EVERY).us <= m->r.config.loss.us &&
+               span_sub(span_between(m->received, m->owner_was), TALKS_EVERY).us <=
+                       m->r.config.mirror.loss.us &&
                instant_before(m->level, instant_sub(m->received, span_ms(1)));
 }
 

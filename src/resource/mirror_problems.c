@@ -104,7 +104,7 @@ static void check_receivers(const struct mirrored *m, const struct problem_sink 
         char names[PROBLEM_TEXT_SIZE];
         size_t n = 0;
 
-        for (char **name = m->r.config.argv; name && *name; name++)
+        for (char **name = m->r.config.mirror.receivers; name && *name; name++)
                 if (!mirror_is_connected(&m->said, *name))
                         n += text_format(names + n, sizeof(names) - n, "%s%s", n ? ", " : "", *name);
         if (n > 0)
@@ -138,7 +138,7 @@ static void check_replica(const struct mirrored *m, const struct problem_sink *t
                                       "the replica is not connected to the primary%s%s",
                                       s->text[0] ? ": " : "", s->text),
                         "check that this node can reach TCP port %d of the primary; a failover would lose the changes that have not arrived on the replica",
-                        (int)m->r.config.port);
+                        (int)m->r.config.mirror.port);
 }
 
 void mirror_readiness(struct resource *r, const struct problem_sink *to)

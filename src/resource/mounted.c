@@ -35,7 +35,8 @@ static void find(struct resource *r, char *point, size_t size)
         struct stat st;
 
         point[0] = '\0';
-        if (stat(r->config.disk, &st) == -1 || !S_ISBLK(st.st_mode) || mount_table_read(MOUNTS, &t) != 0)
+        if (stat(r->config.filesystem.device, &st) == -1 || !S_ISBLK(st.st_mode) ||
+            mount_table_read(MOUNTS, &t) != 0)
                 return;
         const struct mount_entry *e = mount_of(&t, st.st_rdev);
         if (e)

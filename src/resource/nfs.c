@@ -58,10 +58,11 @@ static void add_state(struct parameters *p, const struct program *of)
         int g = config_find_group(c, of->r.group);
         const struct config_resource *disk = g >= 0 ? config_filesystem(&c->group[g]) : NULL;
 
-        if (of->r.config.data[0])
-                add(p, "state=%s", of->r.config.data);
+        if (of->r.config.nfs.state_directory[0])
+                add(p, "state=%s", of->r.config.nfs.state_directory);
         else
-                add(p, "state=%s/.nfs-%s", disk ? disk->name : of->r.config.argv[0], of->r.config.name);
+                add(p, "state=%s/.nfs-%s", disk ? disk->name : of->r.config.nfs.exports[0],
+                    of->r.config.name);
 }
 
 static void add_filesystems(struct parameters *p, const struct program *of)
@@ -86,7 +87,7 @@ static void add_virtual_ips(struct parameters *p, const struct program *of)
 
         for (size_t i = 0; g >= 0 && i < c->group[g].resource_count && n < RESOURCES_MAX; i++)
                 if (c->group[g].resource[i].kind == RESOURCE_ADDRESS) {
-                        ip_format(&c->group[g].resource[i].ip, text[n]);
+                        ip_format(&c->group[g].resource[i].address.ip, text[n]);
                         address[n] = text[n];
                         n++;
                 }
@@ -105,18 +106,18 @@ static void add_all(struct parameters *p, const struct program *of)
         /* The server name must be the same on all nodes, and differ from that of any other NFS server. */
         text_format(host, sizeof(host), "%08x-%s-%s", text_id(of->r.world->setup.config->cluster), c->name,
                     of->r.group);
-        add_lines(p, "exports", c->argv);
-        add_lines(p, "clients", c->environment);
+        add_lines(p, "exports", c->nfs.exports);
+        add_lines(p, "clients", c->nfs.clients);
         add(p, "record=%s", record);
         add(p, "name=%s", host);
-        add(p, "address=%s", c->ip.family ? ip_format(&c->ip, address) : "");
-        add(p, "port=%d", c->port);
-        add(p, "squash=%s", squash[c->squash]);
-        add(p, "read_only=%d", c->read_only);
-        add(p, "lease=%lld", (long long)(span_to_ms(c->client_lease) / 1000));
+        add(p, "address=%s", c->nfs.ip.family ? ip_format(&c->nfs.ip, address) : "");
+        add(p, "port=%d", c->nfs.port);
+        add(p, "squash=%s", squash[c->nfs.squash]);
+        add(p, "read_only=%d", c->nfs.read_only);
+        add(p, "lease=%lld", (long long)(span_to_ms(c->nfs.client_lease) / 1000));
         add_state(p, of);
         add_filesystems(p, of);
-        add(p, "nfsv3=%d", c->nfsv3);
+        add(p, "nfsv3=%d", c->nfs.nfsv3);
         add_virtual_ips(p, of);
 }
 
@@ -127,8 +128,8 @@ char **nfs_environment(const struct program *p, const struct agent_call *call)
         struct agent_call own_call = *call;
 
         add_all(&own, p);
-        text_copy(as_agent.agent, sizeof(as_agent.agent), "haven:nfs");
-        as_agent.environment = own.text;
+        as_agent.kind = RESOURCE_OCF;
+        as_agent.ocf = (struct config_ocf_resource){.agent = "haven:nfs", .parameters = own.text};
         own_call.resource = &as_agent;
         char **environment = own.failed ? NULL : agent_environment(&own_call);
         for (size_t i = 0; i < own.count; i++)

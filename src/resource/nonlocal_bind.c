@@ -15,12 +15,6 @@
 /* A set of address families has bit i for families[i]. */
 static const char *const families[] = {"ipv4", "ipv6"};
 
-static bool runs_a_program(enum resource_kind kind)
-{
-        return kind == RESOURCE_SERVICE || kind == RESOURCE_PROCESS || kind == RESOURCE_SCRIPT ||
-               kind == RESOURCE_OCF;
-}
-
 /* Returns the families of the addresses that the group has yet to add after starting a program. A group that
  * is up can lack its addresses because only its warm part has been started. */
 static unsigned families_needed(const struct group_run *g)
@@ -32,11 +26,10 @@ static unsigned families_needed(const struct group_run *g)
                 return 0;
         for (size_t i = 0; i < g->count; i++) {
                 const struct resource *r = g->resource[i];
-                bool address = r->config.kind == RESOURCE_ADDRESS || r->config.kind == RESOURCE_REALSERVER ||
-                               r->config.kind == RESOURCE_ANYCAST;
+                bool address = resource_type_of(&r->config)->is_address;
                 if (program && address && r->state != RESOURCE_STARTED)
-                        needed |= 1U << (r->config.ip.family == AF_INET6);
-                program |= runs_a_program(r->config.kind);
+                        needed |= 1U << (config_resource_ip(&r->config)->family == AF_INET6);
+                program |= resource_type_of(&r->config)->runs_user_program;
         }
         return needed;
 }

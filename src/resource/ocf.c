@@ -483,16 +483,23 @@ static bool reload(struct program *p)
         return true;
 }
 
-/* Applies changed settings. A new key for an encrypted disk takes effect the next time the disk is opened. */
-static int renew(struct resource *r, const struct config_resource *config)
+/* A new key for an encrypted disk takes effect the next time the disk is opened. */
+static int renew_key(struct resource *r, const struct config_resource *config)
 {
-        char **key_command = strings_copy(config->argv);
+        char **key_command = strings_copy(config->filesystem.key_command);
 
         if (!key_command)
                 return -ENOMEM;
-        strings_free(r->config.argv);
-        r->config.argv = key_command;
-        memcpy(r->config.key, config->key, sizeof(config->key));
+        strings_free(r->config.filesystem.key_command);
+        r->config.filesystem.key_command = key_command;
+        memcpy(r->config.filesystem.key, config->filesystem.key, sizeof(config->filesystem.key));
+        return 0;
+}
+
+static int renew(struct resource *r, const struct config_resource *config)
+{
+        if (config->kind != RESOURCE_OCF)
+                return config->kind == RESOURCE_FILESYSTEM ? renew_key(r, config) : 0;
         int error = ocf_reload_prepare(r, config, &of(r)->new_parameters);
         if (of(r)->new_parameters)
                 program_check_now(r);
@@ -545,7 +552,7 @@ static int init(struct resource *r)
 
         of(r)->probe = (struct ocf_probe){.program = &of(r)->p, .agent = of(r)->path};
         if (!program)
-                agent_path(r->config.agent, of(r)->path);
+                agent_path(config_as_ocf(&r->config)->agent, of(r)->path);
         else if (!program_find_helper(&r->world->setup, program, of(r)->path))
                 of(r)->path[0] = '\0';
         if (!error && program && !(of(r)->storage = storage_new(&of(r)->p, of(r)->path)))
@@ -553,7 +560,8 @@ static int init(struct resource *r)
         if (!error && is_filesystem(&of(r)->p))
                 of(r)->mounted = mounted_new(r);
         return error ? error
-                     : ocf_advice_new(&r->world->setup, r->config.agent, on_advice, r, &of(r)->advice);
+                     : ocf_advice_new(&r->world->setup, config_as_ocf(&r->config)->agent, on_advice, r,
+                                      &of(r)->advice);
 }
 
 static void readiness(struct resource *r, const struct problem_sink *to)

@@ -83,10 +83,11 @@ void ocf_probe_record(struct ocf_probe *probe, const struct action_result *resul
         if (result->timed_out)
                 readiness_failed(&probe->readiness, instant_now(), &agent_probe_failed,
                                  "the probe of agent %s timed out (monitor action)",
-                                 probe->program->r.config.agent);
+                                 config_as_ocf(&probe->program->r.config)->agent);
         else if (refuses && (!has_predecessor(&probe->program->r) || misses_system_command(result->output)))
                 readiness_failed(&probe->readiness, instant_now(), &agent_cannot_run,
-                                 "agent %s cannot work on this node: %s", probe->program->r.config.agent,
+                                 "agent %s cannot work on this node: %s",
+                                 config_as_ocf(&probe->program->r.config)->agent,
                                  agent_explain(result->status, result->output, result->text, text));
         else
                 readiness_passed(&probe->readiness, instant_now());
@@ -113,7 +114,7 @@ static int start_probe(struct ocf_probe *probe)
                                         .node = setup->config->node[setup->self].name,
                                         .tools = tools_for_agent(&p->r)};
 
-        config.check_level = 0; /* Higher check levels might write data. */
+        config.ocf.check_level = 0; /* Higher check levels might write data. */
         agent_make_notes();
         ocf_probe_time(probe);
         struct action_want want = {.argv = (char *[]){(char *)probe->agent, "monitor", NULL},
@@ -139,7 +140,7 @@ static bool report_hang(const struct ocf_probe *probe, const struct problem_sink
                 return false;
         problem_raise(to, &agent_probe_failed,
                       "the probe of agent %s has not finished within %s (monitor action)",
-                      probe->program->r.config.agent, duration_readable(allowed, text));
+                      config_as_ocf(&probe->program->r.config)->agent, duration_readable(allowed, text));
         return true;
 }
 
@@ -159,7 +160,7 @@ void ocf_probe_check(struct ocf_probe *probe, const struct problem_sink *to)
         int error = !probe->action && readiness_due(check, to) ? start_probe(probe) : 0;
         if (error)
                 readiness_failed(check, to->now, &agent_probe_failed, "cannot run the probe of agent %s: %s",
-                                 r->config.agent, strerror(-error));
+                                 config_as_ocf(&r->config)->agent, strerror(-error));
         if (!report_hang(probe, to))
                 readiness_report(check, to);
 }

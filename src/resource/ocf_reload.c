@@ -32,10 +32,12 @@ bool ocf_reload_is_possible(const struct resource *r, const struct ocf_advice *a
 {
         struct config_resource rest = *config;
 
-        rest.environment = r->config.environment;
+        if (r->config.kind != RESOURCE_OCF || config->kind != RESOURCE_OCF)
+                return false;
+        rest.ocf.parameters = r->config.ocf.parameters;
         return r->state == RESOURCE_STARTED && ocf_advice_has_reload(advice) && resource_is(r, &rest) &&
-               keeps_fixed_parameters(advice, r->config.environment, config->environment) &&
-               keeps_fixed_parameters(advice, config->environment, r->config.environment);
+               keeps_fixed_parameters(advice, r->config.ocf.parameters, config->ocf.parameters) &&
+               keeps_fixed_parameters(advice, config->ocf.parameters, r->config.ocf.parameters);
 }
 
 int ocf_reload_prepare(const struct resource *r, const struct config_resource *config, char ***pending)
@@ -43,7 +45,7 @@ int ocf_reload_prepare(const struct resource *r, const struct config_resource *c
         bool same = resource_is(r, config);
 
         strings_free(*pending);
-        *pending = same ? NULL : strings_copy(config->environment);
+        *pending = same ? NULL : strings_copy(config->ocf.parameters);
         return same || *pending ? 0 : -ENOMEM;
 }
 
@@ -51,8 +53,8 @@ void ocf_reload_commit(struct resource *r, char ***pending)
 {
         if (!*pending)
                 return;
-        strings_free(r->config.environment);
-        r->config.environment = *pending;
+        strings_free(r->config.ocf.parameters);
+        r->config.ocf.parameters = *pending;
         *pending = NULL;
 }
 

@@ -99,28 +99,18 @@ static void mount_unit_directory(const char *unit, char path[static PATH_MAX])
 static bool provides_directory(const struct config_resource *c, char path[static PATH_MAX])
 {
         path[0] = '\0';
-        if (c->kind == RESOURCE_FILESYSTEM || c->kind == RESOURCE_MIRROR) {
+        if (c->kind == RESOURCE_MIRROR) {
                 text_copy(path, PATH_MAX, c->name);
-        } else if (c->kind == RESOURCE_GLUSTER) {
-                text_format(path, PATH_MAX, "%s%s", c->directory[0] ? c->directory : "/srv/",
-                            c->directory[0] ? "" : c->name);
         } else if (c->kind == RESOURCE_SERVICE) {
-                mount_unit_directory(c->unit, path);
+                mount_unit_directory(c->service.unit, path);
         } else if (c->kind == RESOURCE_SCRIPT) {
-                if (strcmp(basename(c->argv[0]), "Filesystem") == 0 && c->argv[1] && c->argv[2])
-                        text_copy(path, PATH_MAX, c->argv[2]);
-        } else if (c->kind == RESOURCE_OCF && strcmp(c->agent, "heartbeat:Filesystem") == 0) {
-                for (char *const *parameter = c->environment; parameter && *parameter; parameter++)
-                        if (strncmp(*parameter, "directory=", strlen("directory=")) == 0)
-                                text_copy(path, PATH_MAX, *parameter + strlen("directory="));
+                if (strcmp(basename(c->script.argv[0]), "Filesystem") == 0 && c->script.argv[1] &&
+                    c->script.argv[2])
+                        text_copy(path, PATH_MAX, c->script.argv[2]);
+        } else if (resource_type_of(c)->mount_point) {
+                resource_type_of(c)->mount_point(c, path);
         }
         return path[0] == '/';
-}
-
-static bool runs_foreign_code(const struct config_resource *c)
-{
-        return c->kind == RESOURCE_SCRIPT || c->kind == RESOURCE_OCF || c->kind == RESOURCE_SERVICE ||
-               c->kind == RESOURCE_PROCESS;
 }
 
 /* Marks the groups that `group` starts after, directly or through other groups. */
@@ -171,7 +161,7 @@ static bool find_providers(struct prerequisites_probe *probe, const struct resou
                                 break;
                         if (!provides_directory(c, path))
                                 probe->has_unknown_provider |=
-                                        (g == own || earlier[g]) && runs_foreign_code(c);
+                                        (g == own || earlier[g]) && resource_type_of(c)->runs_user_program;
                         else if (!add_mount_point(probe, &count, path))
                                 return false;
                 }
@@ -309,8 +299,7 @@ static void check_as_warning(struct prerequisites **check, struct resource_world
                 *check = NULL;
                 return;
         }
-        struct resource last = {.world = world,
-                                .config = {.kind = RESOURCE_KINDS, .environment = (char *[]){NULL}}};
+        struct resource last = {.world = world, .config = {.kind = RESOURCE_NONE}};
         text_copy(last.group, sizeof(last.group), group);
         struct problem *p = prerequisites_check(check, &last, list, count, to);
         if (p) {
@@ -388,7 +377,7 @@ void prerequisites_check_users(struct prerequisites **check, struct resource_wor
                 add_user(&users, &config->node[self].check[i]);
         for (int g = 0; g < (int)config->group_count; g++)
                 for (size_t i = 0; may_run(config, g, self) && i < config->group[g].resource_count; i++)
-                        add_pool_users(&users, config->group[g].resource[i].director);
+                        add_pool_users(&users, config_director_of(&config->group[g].resource[i]));
         for (size_t w = 0; w < config->watch_count; w++)
                 if (may_run(config, config_find_group(config, config->watch[w].group), self))
                         add_watch_users(&users, &config->watch[w]);

@@ -200,19 +200,19 @@ static char **guard_argv(const struct process *p, bool namespaces)
         const struct config_resource *c = &p->r.config;
         size_t n = 0, i = 0;
 
-        while (c->argv[n])
+        while (c->process.argv[n])
                 n++;
         char **argv = calloc(n + ARGV_OWN, sizeof(*argv));
         if (!argv)
                 return NULL;
         argv[i++] = (char *)p->r.world->setup.guard;
-        if (c->user[0]) {
+        if (c->process.user[0]) {
                 argv[i++] = "-u";
-                argv[i++] = (char *)c->user;
+                argv[i++] = (char *)c->process.user;
         }
-        if (c->directory[0]) {
+        if (c->process.directory[0]) {
                 argv[i++] = "-d";
-                argv[i++] = (char *)c->directory;
+                argv[i++] = (char *)c->process.directory;
         }
         if (!namespaces && p->cgroup[0]) {
                 argv[i++] = "-c";
@@ -226,7 +226,7 @@ static char **guard_argv(const struct process *p, bool namespaces)
         argv[i++] = "4";
         argv[i++] = "3";
         argv[i++] = "--";
-        memcpy(argv + i, c->argv, n * sizeof(*argv));
+        memcpy(argv + i, c->process.argv, n * sizeof(*argv));
         return argv;
 }
 
@@ -340,8 +340,8 @@ static void launch(struct process *p)
         close(go[1]); /* After an error, the guard reads end of file and exits. */
         if (error)
                 resource_say(r, RESOURCE_EV_START_FAILED, "cannot create the process: %s", strerror(-error));
-        else if (r->config.ready_after.us > 0)
-                resource_timer(r, r->config.ready_after);
+        else if (r->config.process.ready_after.us > 0)
+                resource_timer(r, r->config.process.ready_after);
         else
                 resource_say(r, RESOURCE_EV_STARTED, "pid %d", p->pid);
 }
@@ -402,7 +402,7 @@ static void on_found(void *user, int error)
         else if (p->sought_early)
                 seek_to_start(p);
         else
-                resource_say(r, RESOURCE_EV_START_REFUSED, "cannot run %s: %s", r->config.argv[0],
+                resource_say(r, RESOURCE_EV_START_REFUSED, "cannot run %s: %s", r->config.process.argv[0],
                              strerror(-error));
 }
 
@@ -411,7 +411,7 @@ static int seek(struct process *p)
         if (p->find)
                 return 0;
         p->sought_early = p->r.state != RESOURCE_STARTING;
-        return find_program(p->r.world->setup.loop, p->r.config.argv[0], on_found, p, &p->find);
+        return find_program(p->r.world->setup.loop, p->r.config.process.argv[0], on_found, p, &p->find);
 }
 
 static void seek_to_start(struct process *p)
@@ -575,7 +575,7 @@ static bool is_young(const struct process *p)
 static void ask_to_end(void *user)
 {
         struct process *p = user;
-        int error = child_signal_process(p->guard, signal_by_name(p->r.config.stop_signal));
+        int error = child_signal_process(p->guard, signal_by_name(p->r.config.process.stop_signal));
 
         if (error && error != -ESRCH)
                 kill_all(p);
@@ -644,9 +644,9 @@ static void readiness(struct resource *r, const struct problem_sink *to)
 {
         const struct prerequisite list[] = {
                 {PREREQUISITE_PROGRAM, r->world->setup.guard},
-                {PREREQUISITE_RUN_AS, r->config.user},
-                {PREREQUISITE_PROGRAM, r->config.argv[0]},
-                {PREREQUISITE_DIRECTORY, r->config.directory},
+                {PREREQUISITE_RUN_AS, r->config.process.user},
+                {PREREQUISITE_PROGRAM, r->config.process.argv[0]},
+                {PREREQUISITE_DIRECTORY, r->config.process.directory},
         };
 
         prerequisites_check(&of(r)->prerequisites, r, list, COUNT(list), to);

@@ -626,10 +626,10 @@ static int init(struct resource *r)
         struct promotable *p = of(r);
         const struct engine_setup *setup = &r->world->setup;
 
-        agent_path(r->config.agent, p->path);
+        agent_path(r->config.ocf.agent, p->path);
         resource_cgroup_path(setup->cgroup_root, r->group, r->config.name, p->cgroup);
         p->tick = loop_timer_new(setup->loop, step, p);
-        return p->tick ? ocf_advice_new(setup, r->config.agent, on_advice, p, &p->advice) : -ENOMEM;
+        return p->tick ? ocf_advice_new(setup, r->config.ocf.agent, on_advice, p, &p->advice) : -ENOMEM;
 }
 
 static const char *shown(const struct resource *r)

@@ -31,8 +31,10 @@ static struct loopback of(struct resource *r)
 {
         struct realserver *s = (struct realserver *)r;
 
-        return (struct loopback){
-                .ip = r->config.ip, .device = r->config.device, .keep = s->keep, .user = s->user};
+        return (struct loopback){.ip = r->config.realserver.ip,
+                                 .device = r->config.realserver.device,
+                                 .keep = s->keep,
+                                 .user = s->user};
 }
 
 static int init(struct resource *r)
@@ -40,7 +42,8 @@ static int init(struct resource *r)
         struct realserver *s = (struct realserver *)r;
 
         snprintf(s->keep, sizeof(s->keep), "%s/realserver", r->world->setup.run_dir);
-        snprintf(s->user, sizeof(s->user), "%s/%s%%%s", r->group, r->config.name, r->config.device);
+        snprintf(s->user, sizeof(s->user), "%s/%s%%%s", r->group, r->config.name,
+                 r->config.realserver.device);
         return 0;
 }
 
@@ -110,10 +113,11 @@ static bool expired(struct resource *r)
  * already checks those settings periodically. */
 static void readiness(struct resource *r, const struct problem_sink *to)
 {
-        if (r->state != RESOURCE_STARTED && r->config.ip.family == AF_INET && r->config.device[0] &&
-            if_nametoindex(r->config.device) == 0 && errno == ENODEV)
+        if (r->state != RESOURCE_STARTED && r->config.realserver.ip.family == AF_INET &&
+            r->config.realserver.device[0] && if_nametoindex(r->config.realserver.device) == 0 &&
+            errno == ENODEV)
                 problem_raise(to, &realserver_interface_missing, "interface %s does not exist",
-                              r->config.device);
+                              r->config.realserver.device);
 }
 
 const struct kind kind_realserver = {

@@ -41,24 +41,6 @@ static const struct {
         [RESOURCE_EV_UNCLEAR] = {RESOURCE_LOOKING, RESOURCE_UNKNOWN},
 };
 
-static const struct kind *const kinds[] = {
-        [RESOURCE_ADDRESS] = &kind_address,
-        [RESOURCE_SERVICE] = &kind_service,
-        [RESOURCE_PROCESS] = &kind_process,
-        [RESOURCE_SCRIPT] = &kind_script,
-        [RESOURCE_DIRECTOR] = &kind_director,
-        [RESOURCE_REALSERVER] = &kind_realserver,
-        [RESOURCE_POSTGRESQL] = &kind_postgresql,
-        [RESOURCE_MARIADB] = &kind_mariadb,
-        [RESOURCE_OCF] = &kind_ocf,
-        [RESOURCE_FILESYSTEM] = &kind_filesystem,
-        [RESOURCE_MIRROR] = &kind_mirror,
-        [RESOURCE_NFS] = &kind_nfs,
-        [RESOURCE_DRBD] = &kind_drbd,
-        [RESOURCE_GLUSTER] = &kind_gluster,
-        [RESOURCE_ANYCAST] = &kind_anycast,
-};
-
 const char *resource_state_name(enum resource_state state)
 {
         return state_name[state];
@@ -88,46 +70,11 @@ char **strings_copy(char *const *strings)
         return copy;
 }
 
-static bool strings_equal(char *const *a, char *const *b)
-{
-        size_t i = 0;
-
-        for (; a && b && a[i] && b[i]; i++)
-                if (strcmp(a[i], b[i]) != 0)
-                        return false;
-        return !(a && a[i]) && !(b && b[i]);
-}
-
-static bool nfs_is(const struct config_resource *a, const struct config_resource *b)
-{
-        return a->kind != RESOURCE_NFS || (a->port == b->port && strcmp(a->data, b->data) == 0 &&
-                                           a->squash == b->squash && a->read_only == b->read_only &&
-                                           a->nfsv3 == b->nfsv3 && a->client_lease.us == b->client_lease.us);
-}
-
 bool resource_config_is(const struct config_resource *a, const struct config_resource *b)
 {
-        bool verify = a->verify_count == b->verify_count;
-
-        if (a->bgp.daemon != b->bgp.daemon)
-                return false;
-        for (size_t i = 0; verify && i < a->verify_count; i++)
-                verify = ip_equal(&a->verify[i], &b->verify[i]);
-        /* The position in the file, the timeouts, the backing disk of DRBD and the key of an encrypted disk
-         * are not compared, because they can change without a restart. */
+        /* The position in the file and the timeouts can change without a restart. */
         return a->kind == b->kind && !strcmp(a->name, b->name) && a->warm == b->warm &&
-               a->provider.kind == b->provider.kind && a->promotable == b->promotable &&
-               ip_equal(&a->ip, &b->ip) && a->prefix == b->prefix && !strcmp(a->device, b->device) &&
-               !memcmp(a->mac, b->mac, sizeof(a->mac)) && verify && !strcmp(a->unit, b->unit) &&
-               (a->kind == RESOURCE_MIRROR || a->kind == RESOURCE_FILESYSTEM ||
-                strings_equal(a->argv, b->argv)) &&
-               !strcmp(a->user, b->user) && !strcmp(a->directory, b->directory) &&
-               strings_equal(a->environment, b->environment) && a->resumable == b->resumable &&
-               !strcmp(a->stop_signal, b->stop_signal) && a->style == b->style &&
-               !strcmp(a->agent, b->agent) && (a->kind == RESOURCE_DRBD || !strcmp(a->disk, b->disk)) &&
-               !strcmp(a->fstype, b->fstype) && !strcmp(a->mount_options, b->mount_options) &&
-               a->guard == b->guard && !strcmp(a->lease, b->lease) && nfs_is(a, b) &&
-               director_resource_is(a->director, b->director);
+               resource_type_of(a)->same_instance(a, b);
 }
 
 bool resource_is(const struct resource *r, const struct config_resource *config)
@@ -156,10 +103,25 @@ static void on_time(void *user)
         }
 }
 
+/* Replaces each string list with a private copy. If memory runs out, sets that list to NULL and returns
+ * false. */
+static bool copy_lists(struct config_resource *config)
+{
+        bool complete = true;
+        char ***list;
+
+        for (size_t i = 0; (list = config_resource_list(config, i)); i++) {
+                *list = strings_copy(*list);
+                complete &= *list != NULL;
+        }
+        return complete;
+}
+
 int resource_new(struct resource_world *world, const char *group, const struct config_resource *config,
                  resource_event_fn *on_event, void *user, struct resource **ret_resource)
 {
-        const struct kind *kind = config->promotable ? &kind_promotable : kinds[config->kind];
+        const struct kind *kind =
+                config_as_ocf(config)->promotable ? &kind_promotable : resource_drivers[config->kind];
         struct resource *r = calloc(1, kind->size);
         int error;
 
@@ -168,14 +130,13 @@ int resource_new(struct resource_world *world, const char *group, const struct c
         r->kind = kind;
         r->world = world;
         r->config = *config;
-        r->config.parameter_place = NULL;
+        if (config->kind == RESOURCE_OCF)
+                r->config.ocf.parameter_place = NULL;
         r->on_event = on_event;
         r->user = user;
         text_copy(r->group, sizeof(r->group), group);
-        r->config.argv = strings_copy(config->argv);
-        r->config.environment = strings_copy(config->environment);
         r->timer = loop_timer_new(world->setup.loop, on_time, r);
-        error = r->config.argv && r->config.environment && r->timer ? kind->init(r) : -ENOMEM;
+        error = copy_lists(&r->config) && r->timer ? kind->init(r) : -ENOMEM;
         if (error) {
                 resource_free(r);
                 return error;
@@ -190,8 +151,8 @@ void resource_free(struct resource *r)
                 return;
         r->kind->done(r);
         loop_timer_free(r->timer);
-        strings_free(r->config.argv);
-        strings_free(r->config.environment);
+        for (size_t i = 0; config_resource_list(&r->config, i); i++)
+                strings_free(*config_resource_list(&r->config, i));
         free(r);
 }
 

@@ -40,7 +40,7 @@ static void seek_no_more(struct resource *r)
 static int seek(struct program *p, find_done_fn *on_found)
 {
         seek_no_more(&p->r);
-        return find_program(p->r.world->setup.loop, p->r.config.argv[0], on_found, p,
+        return find_program(p->r.world->setup.loop, p->r.config.script.argv[0], on_found, p,
                             &((struct script *)p)->find);
 }
 
@@ -84,7 +84,7 @@ static enum program_answer judge(const struct program *p, const struct action_re
 {
         if (program_exit(look) == -1 || look->timed_out || look->cut_short)
                 return PROGRAM_UNCLEAR;
-        if (p->r.config.style != SCRIPT_HEARTBEAT)
+        if (p->r.config.script.style != SCRIPT_HEARTBEAT)
                 return judge_lsb(p, program_exit(look));
         enum program_answer answer = judge_heartbeat(look->output);
         if (answer == PROGRAM_RUNS_NOT && p->r.state != RESOURCE_STARTED && heartbeat_status_failed(look) &&
@@ -100,7 +100,7 @@ static bool is_hopeless(const struct program *p, int status)
         if (status == -1 || !WIFEXITED(status))
                 return false;
         int code = WEXITSTATUS(status);
-        return code == 127 || (p->r.config.style == SCRIPT_LSB && code >= 2 && code <= 6);
+        return code == 127 || (p->r.config.script.style == SCRIPT_LSB && code >= 2 && code <= 6);
 }
 
 /* ---- Running the script ---- */
@@ -130,7 +130,7 @@ static span interval(const struct program *p)
 
 static int call(struct program *p, enum program_action action, struct action_want *want)
 {
-        char *const *own = p->r.config.argv;
+        char *const *own = p->r.config.script.argv;
         size_t n = 0;
         int error = -ENOMEM;
 
@@ -156,11 +156,11 @@ static void on_found(void *user, int error)
 
         ((struct script *)p)->find = NULL;
         if (error) {
-                resource_say(&p->r, RESOURCE_EV_START_REFUSED, "cannot run %s: %s", p->r.config.argv[0],
-                             strerror(-error));
+                resource_say(&p->r, RESOURCE_EV_START_REFUSED, "cannot run %s: %s",
+                             p->r.config.script.argv[0], strerror(-error));
                 return;
         }
-        if (p->r.config.style != SCRIPT_HEARTBEAT) {
+        if (p->r.config.script.style != SCRIPT_HEARTBEAT) {
                 program_run_start(p);
                 return;
         }
@@ -240,7 +240,8 @@ static void on_looked(struct program *p, const struct action_result *result)
 static void on_stop_done(struct program *p, const struct action_result *result)
 {
         /* The LSB status 7 means that the service was not running. */
-        if (action_succeeded(result) || (p->r.config.style == SCRIPT_LSB && program_exit(result) == 7)) {
+        if (action_succeeded(result) ||
+            (p->r.config.script.style == SCRIPT_LSB && program_exit(result) == 7)) {
                 program_stop_worked(p);
                 return;
         }
@@ -300,7 +301,7 @@ static bool expired(struct resource *r)
 
 static void readiness(struct resource *r, const struct problem_sink *to)
 {
-        const struct prerequisite script = {PREREQUISITE_PROGRAM, r->config.argv[0]};
+        const struct prerequisite script = {PREREQUISITE_PROGRAM, r->config.script.argv[0]};
 
         prerequisites_check(&((struct script *)r)->prerequisites, r, &script, 1, to);
 }

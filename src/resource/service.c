@@ -245,7 +245,8 @@ static void on_freezer_reply(struct service *s, enum bus_order what, const char 
                 s->frozen = !error;
                 resource_freeze_ended(r, error);
         } else if (error) {
-                resource_say(r, RESOURCE_EV_START_FAILED, "cannot thaw %s: %s", r->config.unit, error);
+                resource_say(r, RESOURCE_EV_START_FAILED, "cannot thaw %s: %s", r->config.service.unit,
+                             error);
         } else {
                 look_now(s);
         }
@@ -288,7 +289,7 @@ static void judge_start(struct service *s, const struct bus_unit_state *state)
                 resource_say(
                         r, RESOURCE_EV_START_FAILED,
                         "%s is %s after it was started (a unit with Type=oneshot needs RemainAfterExit=yes)",
-                        r->config.unit, state->active);
+                        r->config.service.unit, state->active);
         }
 }
 
@@ -307,7 +308,7 @@ static void judge_stop(struct service *s, const struct bus_unit_state *state)
                 order(s, s->may_be_frozen ? BUS_THAW : BUS_STOP);
         else if (s->order == BUS_STOP && s->taken && !state->job[0] && is_up(state))
                 resource_say(r, RESOURCE_EV_STOP_FAILED, "%s is still %s after it was stopped: %s",
-                             r->config.unit, state->active,
+                             r->config.service.unit, state->active,
                              s->refusal[0] ? s->refusal
                                            : "something outside of haven has started the unit again");
 }
@@ -333,13 +334,14 @@ static void judge_started(struct service *s, const struct bus_unit_state *state)
          * stop the group anyway. */
         if (s->stopped) {
                 text_format(r->text, sizeof(r->text), "%s is inactive: it was stopped outside of haven",
-                            r->config.unit);
+                            r->config.service.unit);
                 resource_timer(r, ORDERS_COME);
                 s->fell = was_well ? now : s->fell;
                 return;
         }
         if (is_down(state)) {
-                resource_say(r, RESOURCE_EV_FAILED, "is down: %s is %s", r->config.unit, state->active);
+                resource_say(r, RESOURCE_EV_FAILED, "is down: %s is %s", r->config.service.unit,
+                             state->active);
                 return;
         }
         s->meddled = s->meddled && !s->up;
@@ -349,7 +351,8 @@ static void judge_started(struct service *s, const struct bus_unit_state *state)
                 resource_timer(r, steady(r));
                 return;
         }
-        text_format(r->text, sizeof(r->text), "%s is %s (%s)", r->config.unit, state->active, state->sub);
+        text_format(r->text, sizeof(r->text), "%s is %s (%s)", r->config.service.unit, state->active,
+                    state->sub);
         if (was_well)
                 s->fell = now;
         else if (!was_up)
@@ -365,9 +368,9 @@ static void judge_stopped(struct service *s, const struct bus_unit_state *state)
         bool runs = is_up(state) || !strcmp(state->active, "activating");
 
         if (r->stray && is_down(state))
-                resource_say(r, RESOURCE_EV_STRAY_GONE, "%s is %s", r->config.unit, state->active);
+                resource_say(r, RESOURCE_EV_STRAY_GONE, "%s is %s", r->config.service.unit, state->active);
         else if (!r->stray && runs)
-                resource_say(r, RESOURCE_EV_STRAY, "%s is %s", r->config.unit, state->active);
+                resource_say(r, RESOURCE_EV_STRAY, "%s is %s", r->config.service.unit, state->active);
 }
 
 static void on_state(void *user, const struct bus_unit_state *state)
@@ -389,7 +392,7 @@ static void on_state(void *user, const struct bus_unit_state *state)
                         resource_say(r, RESOURCE_EV_PRESENT, "%s", "");
                 } else {
                         resource_say(r, is_down(state) ? RESOURCE_EV_ABSENT : RESOURCE_EV_UNCLEAR, "%s is %s",
-                                     r->config.unit, state->active);
+                                     r->config.service.unit, state->active);
                 }
                 break;
         case RESOURCE_UNKNOWN:
@@ -447,7 +450,7 @@ static void on_look_failed(void *user, enum bus_error error, const char *text)
         else if (r->state == RESOURCE_STARTED) /* The next change triggers another query. */
                 resource_say(r, RESOURCE_EV_NOTE,
                              "cannot query the state of %s: %s; haven assumes that the unit is still running",
-                             r->config.unit, text);
+                             r->config.service.unit, text);
 }
 
 static void on_changed(void *user)
@@ -482,7 +485,7 @@ static void on_job(void *user, const char *job, bool own, const char *result)
         if (ours && r->state == RESOURCE_STARTING && !undecided)
                 resource_say(r, RESOURCE_EV_START_FAILED,
                              "the start job of %s ended with result '%s'; see 'journalctl -u %s'",
-                             r->config.unit, result, r->config.unit);
+                             r->config.service.unit, result, r->config.service.unit);
         else if (ours || (own && r->state == RESOURCE_STOPPED))
                 bus_look(s->unit);
         else if (own)
@@ -514,7 +517,7 @@ static void on_load_state(void *user, const char *load_state, const struct unit_
                 readiness_passed(&s->readiness, instant_now());
         else
                 readiness_failed(&s->readiness, instant_now(), &unit_not_loadable,
-                                 "systemd cannot load %s: its load state is '%s'", s->r.config.unit,
+                                 "systemd cannot load %s: its load state is '%s'", s->r.config.service.unit,
                                  load_state);
 }
 
@@ -525,7 +528,7 @@ static void check_command(struct service *s, const struct problem_sink *to)
         const struct unit_command *c = &s->command;
         const struct prerequisite list[] = {
                 {PREREQUISITE_USER, c->user},
-                {PREREQUISITE_PREPARATION, c->has_preparation ? s->r.config.unit : NULL},
+                {PREREQUISITE_PREPARATION, c->has_preparation ? s->r.config.service.unit : NULL},
                 {PREREQUISITE_UNIT_PROGRAM, c->program},
         };
 
@@ -612,7 +615,7 @@ static bool spell_is_over(struct service *s)
                 resource_say(
                         r, RESOURCE_EV_NOTE,
                         "%s was restarted %s ago outside of haven, for example by systemd or an administrator",
-                        r->config.unit, time);
+                        r->config.service.unit, time);
                 return true;
         }
         text_copy(why, sizeof(why), r->text);
@@ -652,7 +655,7 @@ static int init(struct resource *r)
         if (!world->bus)
                 world->bus = bus_new(world->setup.loop);
         if (world->bus)
-                s->unit = bus_unit_new(world->bus, r->config.unit, &events, s);
+                s->unit = bus_unit_new(world->bus, r->config.service.unit, &events, s);
         if (s->unit)
                 s->again = loop_timer_new(world->setup.loop, go_on, s);
         return s->again ? 0 : -ENOMEM;

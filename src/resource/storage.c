@@ -276,8 +276,7 @@ static bool follows_foreign_code(const struct config_group *g, const struct conf
         for (const struct config_resource *c = g->resource; c < g->resource + g->resource_count; c++) {
                 if (c->kind == own->kind && strcmp(c->name, own->name) == 0)
                         break;
-                if (c->kind == RESOURCE_OCF || c->kind == RESOURCE_SCRIPT || c->kind == RESOURCE_SERVICE ||
-                    c->kind == RESOURCE_PROCESS)
+                if (resource_type_of(c)->runs_user_program)
                         return true;
         }
         return false;
@@ -306,17 +305,20 @@ static bool is_on_drbd(const struct config_group *g)
 static bool can_test_key(const struct config *config, const struct config_group *own,
                          const struct config_resource *fs)
 {
+        if (fs->kind != RESOURCE_FILESYSTEM)
+                return false;
         for (const struct config_group *g = config->group; g < config->group + config->group_count; g++)
                 for (const struct config_resource *c = g->resource; c < g->resource + g->resource_count; c++)
-                        if (c->kind == RESOURCE_FILESYSTEM && mount_path_is_in(fs->key, c->name))
+                        if (c->kind == RESOURCE_FILESYSTEM && mount_path_is_in(fs->filesystem.key, c->name))
                                 return false;
-        return fs->key[0] && !is_on_drbd(own) && config_volume_group(fs->disk) == 0;
+        return fs->filesystem.key[0] && !is_on_drbd(own) && config_volume_group(fs->filesystem.device) == 0;
 }
 
 const char *storage_unverified(const struct config *config, const struct config_group *g,
                                const struct config_resource *fs)
 {
-        bool is_encrypted = fs->key[0] || (fs->argv && fs->argv[0]);
+        bool is_encrypted =
+                fs->filesystem.key[0] || (fs->filesystem.key_command && fs->filesystem.key_command[0]);
 
         if (follows_foreign_code(g, fs))
                 return is_encrypted ? "the device, LUKS key and mount point" : "the device and mount point";
@@ -348,7 +350,8 @@ static bool shares_port(const struct config *config, const struct resource *r)
         for (const struct config_group *g = config->group; g < config->group + config->group_count; g++)
                 for (const struct config_resource *c = g->resource; c < g->resource + g->resource_count; c++)
                         if (c->kind == RESOURCE_NFS &&
-                            ((c->port == r->config.port && !c->ip.family) || (c->nfsv3 && r->config.nfsv3)) &&
+                            ((c->nfs.port == r->config.nfs.port && !c->nfs.ip.family) ||
+                             (c->nfs.nfsv3 && r->config.nfs.nfsv3)) &&
                             strcmp(g->name, r->group) != 0)
                                 return true;
         return false;
@@ -412,7 +415,7 @@ static void check_standby(struct storage *s, const struct problem_sink *to)
             instant_reached(to->now, instant_add(s->standby.started, HANGS_AFTER)))
                 problem_raise(to, &device_unusable,
                               "the check of %s and its mount point hangs; the disk might not be responding",
-                              r->config.disk);
+                              config_as_filesystem(&r->config)->device);
         else
                 readiness_report(&s->standby, to);
 }
@@ -437,12 +440,13 @@ static void check_prerequisites(struct storage *s, const struct problem_sink *to
                 list[count++] = (struct prerequisite){PREREQUISITE_DEVICE, "/dev/fuse"};
                 packages = "the package glusterfs-server";
         } else {
-                const char *key_command = c->argv ? c->argv[0] : NULL;
+                const char *key_command = c->filesystem.key_command ? c->filesystem.key_command[0] : NULL;
                 list[count++] = (struct prerequisite){PREREQUISITE_PROGRAM, "/bin/mount"};
                 list[count++] = (struct prerequisite){PREREQUISITE_PROGRAM,
-                                                      c->key[0] || key_command ? "/sbin/cryptsetup" : NULL};
+                                                      c->filesystem.key[0] || key_command ? "/sbin/cryptsetup"
+                                                                                          : NULL};
                 list[count++] = (struct prerequisite){PREREQUISITE_PROGRAM, key_command};
-                list[count++] = (struct prerequisite){PREREQUISITE_FILE, c->key};
+                list[count++] = (struct prerequisite){PREREQUISITE_FILE, c->filesystem.key};
         }
         struct problem *p = prerequisites_check(&s->prerequisites, r, list, count, to);
         if (p && packages && strcmp(p->code, "program-unusable") == 0)

@@ -175,10 +175,10 @@ static void answer_view(struct asking *a)
         for (size_t g = 0; g < c->group_count; g++)
                 for (size_t i = 0; i < c->group[g].resource_count; i++) {
                         const struct config_resource *r = &c->group[g].resource[i];
-                        for (size_t n = 0; r->promotable && n < c->group[g].node_count; n++) {
+                        for (size_t n = 0; config_as_ocf(r)->promotable && n < c->group[g].node_count; n++) {
                                 uint8_t node = c->group[g].node[n];
                                 used += text_format(text + used, sizeof(text) - used, "role %s %s %s %c\n",
-                                                    r->name, r->agent, c->node[node].name,
+                                                    r->name, config_as_ocf(r)->agent, c->node[node].name,
                                                     is_online(w, node)
                                                             ? tools_role(w, r->name, c->node[node].name)
                                                             : '-');

@@ -46,7 +46,7 @@ static struct config_resource *stage_ocf(struct stage *s)
         setenv("OCF_ROOT", s->directory, 1);
         r->kind = RESOURCE_OCF;
         text_copy(r->name, sizeof(r->name), "a");
-        text_copy(r->agent, sizeof(r->agent), "test:thing");
+        text_copy(r->ocf.agent, sizeof(r->ocf.agent), "test:thing");
         return r;
 }
 
@@ -62,8 +62,8 @@ static void an_agent_finds_all_that_it_may_ask_for(void **state)
 
         stage_init(&s, false);
         struct config_resource *r = stage_ocf(&s);
-        r->environment = (char *[]){"device=/dev/sdb1", "options=a b=c", NULL};
-        r->check_level = 20;
+        r->ocf.parameters = (char *[]){"device=/dev/sdb1", "options=a b=c", NULL};
+        r->ocf.check_level = 20;
         r->start_timeout = span_s(90);
         r->status_interval = span_ms(100);
         stage_open(&s);
@@ -309,7 +309,7 @@ static void start_reloadable(struct stage *s, const char *reload_action)
 {
         static char *parameters[] = {"path=x", "rate=1", NULL};
 
-        stage_with_metadata(s, reload_action)->environment = parameters;
+        stage_with_metadata(s, reload_action)->ocf.parameters = parameters;
         stage_script(s, "b");
         s->group.restart_max = 1;
         stage_open(s);
@@ -320,7 +320,7 @@ static void start_reloadable(struct stage *s, const char *reload_action)
 
 static void change_parameters(struct stage *s, char **parameters)
 {
-        s->resource[0].environment = parameters;
+        s->resource[0].ocf.parameters = parameters;
         assert_int_equal(engine_reload(s->engine, &s->config), 0);
 }
 

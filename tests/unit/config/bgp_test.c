@@ -1,5 +1,6 @@
 /* The settings for BGP: what is accepted, how it is printed, and what is refused. */
 #include "base/text.h"
+#include "config/resource_type.h"
 #include "files.h"
 
 #include <setjmp.h>
@@ -28,7 +29,7 @@ static void the_settings_survive_printing(void **state)
 
         for (size_t i = 0; i < COUNT(bodies); i++) {
                 struct config *first = parsed(with_group(bodies[i])), *again = parsed(first->text);
-                const struct config_bgp *bgp = &again->group[0].resource[0].bgp;
+                const struct config_bgp *bgp = config_resource_bgp(&again->group[0].resource[0]);
 
                 assert_int_equal(bgp->daemon, BGP_FRR);
                 assert_string_equal(config_bgp_socket(bgp), "/run/x");

@@ -182,6 +182,7 @@ static void defaults_of_newer_settings_are_written_as_they_are_printed(void **st
                 struct target at = {.object = object};
                 if (!w->at_first || w->fallback[0] == '\0' || w->fallback[0] == '<')
                         continue;
+                memset(object, 0, sizeof(object));
                 assert_int_equal(w->type->set(w, &at, w->fallback, why, sizeof(why)), 0);
                 char *text = word_text(w, &at);
                 if (strcmp(text, w->at_first) !=

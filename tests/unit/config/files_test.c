@@ -284,7 +284,7 @@ static void any_text_is_printed_so_that_it_reads_back(void **state)
                 fclose(to);
                 struct config *c = parsed(text);
                 assert_string_equal(c->group[0].check[0].tcp.send, value);
-                assert_string_equal(c->group[0].resource[0].environment[0], value);
+                assert_string_equal(c->group[0].resource[0].process.environment[0], value);
                 check_reads_back(c, c->text);
                 config_free(c);
                 free(text);

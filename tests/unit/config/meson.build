@@ -8,6 +8,7 @@ test('config-bgp', executable('test-config-bgp', 'bgp_test.c', link_with: config
 test('config-command', executable('test-config-command', 'command_test.c', dependencies: [config, cmocka]))
 test('config-period', executable('test-config-period', 'period_test.c', dependencies: [config, cmocka]))
 test('config-pool', executable('test-config-pool', 'pool_test.c', link_with: config_files, dependencies: [config, cmocka]))
+test('config-types', executable('test-config-types', 'types_test.c', link_with: config_files, dependencies: [config, cmocka]))
 test('config-split', executable('test-config-split', 'split_test.c', link_with: config_files, dependencies: [config, cmocka]))
 test('config-difference', executable('test-config-difference', 'difference_test.c', link_with: config_files, c_args: config_paths,
                                      dependencies: [config, cmocka]))

@@ -11,3 +11,9 @@ foreach subject : ['copy', 'group', 'maintenance', 'process', 'reload', 'script'
                   link_with: resource_stage, dependencies: [resource, base, cmocka]),
        depends: [haven_guard, resource_fake_data], timeout: 60)
 endforeach
+
+# The two tables that are compiled here take precedence over those in the libraries.
+test('resource-new-type',
+     executable('test-resource-new-type', 'test_new_type.c', 'marker/marker.c', 'marker/settings.c',
+                resource_table_source, driver_table_source, c_args: '-DRESOURCE_LIST="resource_list_with_marker.def"',
+                link_with: [resource_stage, config_files], dependencies: [resource, config, cmocka]))

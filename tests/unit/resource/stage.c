@@ -172,9 +172,11 @@ void stage_done(struct stage *s)
                  s->directory);
         assert_int_equal(system(command), 0);
         for (size_t i = 0; i < s->group.resource_count; i++) {
-                for (char **a = s->resource[i].argv; a && *a; a++)
+                const struct config_resource *r = &s->resource[i];
+                char **argv = r->kind == RESOURCE_SCRIPT ? r->script.argv : config_as_process(r)->argv;
+                for (char **a = argv; a && *a; a++)
                         free(*a);
-                free(s->resource[i].argv);
+                free(argv);
         }
         assert_int_equal(uv_loop_close(&s->loop), 0);
 }
@@ -185,7 +187,6 @@ static struct config_resource *add(struct stage *s, enum resource_kind kind, con
 
         r->kind = kind;
         text_copy(r->name, sizeof(r->name), name);
-        text_copy(r->stop_signal, sizeof(r->stop_signal), "TERM");
         r->start_timeout = span_s(10);
         r->stop_timeout = span_s(10);
         r->status_timeout = span_s(10);
@@ -197,20 +198,33 @@ struct config_resource *stage_script(struct stage *s, const char *name)
         struct config_resource *r = add(s, RESOURCE_SCRIPT, name);
 
         assert_int_equal(file_replace(path_of(s, name), script, sizeof(script) - 1, 0755), 0);
-        r->argv = calloc(2, sizeof(char *));
-        r->argv[0] = strdup(path_of(s, name));
+        r->script.argv = calloc(2, sizeof(char *));
+        r->script.argv[0] = strdup(path_of(s, name));
         return r;
+}
+
+void stage_change_script(struct stage *s, struct config_resource *r)
+{
+        static char path[26][192];
+        static char *argv[26][2];
+        int i = r->name[0] - 'a';
+
+        assert_in_range(i, 0, COUNT(path) - 1);
+        text_format(path[i], sizeof(path[i]), "/%s", path_of(s, r->name));
+        argv[i][0] = path[i];
+        r->script.argv = argv[i];
 }
 
 struct config_resource *stage_process(struct stage *s, const char *name, const char *shell_text)
 {
         struct config_resource *r = add(s, RESOURCE_PROCESS, name);
 
-        text_copy(r->directory, sizeof(r->directory), s->directory);
-        r->argv = calloc(4, sizeof(char *));
-        r->argv[0] = strdup("/bin/sh");
-        r->argv[1] = strdup("-c");
-        r->argv[2] = strdup(shell_text);
+        text_copy(r->process.stop_signal, sizeof(r->process.stop_signal), "TERM");
+        text_copy(r->process.directory, sizeof(r->process.directory), s->directory);
+        r->process.argv = calloc(4, sizeof(char *));
+        r->process.argv[0] = strdup("/bin/sh");
+        r->process.argv[1] = strdup("-c");
+        r->process.argv[2] = strdup(shell_text);
         return r;
 }
 
@@ -218,7 +232,7 @@ struct config_resource *stage_address(struct stage *s, const char *ip)
 {
         struct config_resource *r = add(s, RESOURCE_ADDRESS, ip);
 
-        assert_int_equal(ip_parse_prefix(ip, &r->ip, &r->prefix), 0);
+        assert_int_equal(ip_parse_prefix(ip, &r->address.ip, &r->address.prefix), 0);
         return r;
 }
 

@@ -44,6 +44,8 @@ void stage_close(struct stage *s); /* frees it, without stopping anything */
 /* An LSB script NAME that keeps its state in DIRECTORY/NAME.run and writes "NAME ACTION" to DIRECTORY/log;
  * NAME.fail-ACTION makes that action fail. */
 struct config_resource *stage_script(struct stage *s, const char *name);
+/* Changes a copy of the definition of a script with a one-letter name: its path gets another spelling. */
+void stage_change_script(struct stage *s, struct config_resource *r);
 struct config_resource *stage_process(struct stage *s, const char *name, const char *shell_text);
 struct config_resource *stage_address(struct stage *s, const char *ip);
 

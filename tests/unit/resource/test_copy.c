@@ -27,8 +27,8 @@ static void add_database(struct stage *s)
 
         r->kind = RESOURCE_POSTGRESQL;
         text_copy(r->name, sizeof(r->name), "main");
-        text_copy(r->data, sizeof(r->data), s->directory);
-        text_copy(r->user, sizeof(r->user), "postgres");
+        text_copy(r->database.data, sizeof(r->database.data), s->directory);
+        text_copy(r->database.user, sizeof(r->database.user), "postgres");
         r->start_timeout = r->stop_timeout = span_s(10);
 }
 

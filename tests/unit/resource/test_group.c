@@ -60,8 +60,8 @@ static void a_start_that_succeeds_at_the_second_try_is_a_start(void **state)
         static struct stage s;
 
         stage_init(&s, false);
-        stage_process(&s, "p", "[ -e once ] || { touch once; exit 3; }; exec sleep 1000")->ready_after =
-                span_s(2); /* so long the first one may take to fail */
+        stage_process(&s, "p", "[ -e once ] || { touch once; exit 3; }; exec sleep 1000")
+                ->process.ready_after = span_s(2); /* so long the first one may take to fail */
         stage_open(&s);
         engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
         stage_await(&s, ENGINE_STARTED);
@@ -79,8 +79,8 @@ static void a_program_that_is_not_there_is_not_tried_again(void **state)
 
         stage_init(&s, false);
         struct config_resource *r = stage_process(&s, "p", "");
-        free(r->argv[0]);
-        r->argv[0] = strdup("/nowhere/to/be/found");
+        free(r->process.argv[0]);
+        r->process.argv[0] = strdup("/nowhere/to/be/found");
         stage_open(&s);
         engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
         const char *text = stage_await(&s, ENGINE_START_FAILED);
@@ -259,7 +259,7 @@ static void an_address_tells_its_story(void **state)
         stage_init(&s, false);
         fake_log[0] = '\0';
         struct config_resource *r = stage_address(&s, "192.0.2.1/24");
-        strcpy(r->device, "none0");
+        strcpy(r->address.device, "none0");
         stage_open(&s);
         assert_non_null(strstr(stage_await(&s, ENGINE_UNFIT), "waiting for none0"));
         assert_string_equal(engine_resource(s.engine, 0, 0).state, "waiting");
@@ -430,14 +430,14 @@ static void a_reload_replaces_what_differs_and_only_once(void **state)
         stage_await(&s, ENGINE_STARTED);
         stage_unflag(&s, "log");
 
-        /* c is new and comes first, a is unchanged but follows c, b has another environment */
+        /* c is new and comes first, a is unchanged but follows c, b has another command */
         stage_script(&s, "c");
         config = s.config;
         group = s.group;
         changed[0] = s.resource[2];
         changed[1] = s.resource[0];
         changed[2] = s.resource[1];
-        changed[2].environment = (char *[]){"WORD=other", NULL};
+        stage_change_script(&s, &changed[2]);
         group.resource = changed;
         config.group = &group;
         assert_int_equal(engine_reload(s.engine, &config), 0);
@@ -469,7 +469,7 @@ static void a_reload_while_another_is_carried_out_comes_after_it(void **state)
         group.resource = &changed;
         config.group = &group;
         changed = s.resource[0];
-        changed.environment = (char *[]){"WORD=other", NULL};
+        stage_change_script(&s, &changed);
         assert_int_equal(engine_reload(s.engine, &config), 0);
         stage_script(&s, "b");
         assert_int_equal(engine_reload(s.engine, &s.config), 0);
@@ -517,20 +517,21 @@ static void groups_that_wait_for_the_next_turn_let_it_come(void **state)
 static void a_reload_leaves_a_file_system_mounted_whose_key_has_moved(void **state)
 {
         struct resource *r = calloc(1, kind_filesystem.size);
-        struct config_resource changed = {.kind = RESOURCE_FILESYSTEM, .key = "/etc/haven/new.key"};
+        struct config_resource changed = {.kind = RESOURCE_FILESYSTEM,
+                                          .filesystem.key = "/etc/haven/new.key"};
 
         assert_non_null(r);
         r->kind = &kind_filesystem;
         r->config = changed;
-        r->config.key[0] = '\0';
-        r->config.argv = strings_copy((char *[]){"/usr/bin/ask", NULL});
+        r->config.filesystem.key[0] = '\0';
+        r->config.filesystem.key_command = strings_copy((char *[]){"/usr/bin/ask", NULL});
         assert_true(resource_is(r, &changed));
         assert_int_equal(r->kind->renew(r, &changed), 0);
-        assert_string_equal(r->config.key, "/etc/haven/new.key");
-        assert_null(r->config.argv[0]);
-        text_copy(changed.mount_options, sizeof(changed.mount_options), "noatime");
+        assert_string_equal(r->config.filesystem.key, "/etc/haven/new.key");
+        assert_null(r->config.filesystem.key_command[0]);
+        text_copy(changed.filesystem.mount_options, sizeof(changed.filesystem.mount_options), "noatime");
         assert_false(resource_is(r, &changed));
-        strings_free(r->config.argv);
+        strings_free(r->config.filesystem.key_command);
         free(r);
 }
 

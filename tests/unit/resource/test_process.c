@@ -72,7 +72,7 @@ static void a_stop_takes_daemons_along(void **state)
         if (!is_root())
                 skip();
         start_with_daemon(&s, "trap ': >asked; exit 0' USR2; ", "while :; do sleep 0.01; done");
-        strcpy(s.resource[0].stop_signal, "USR2");
+        strcpy(s.resource[0].process.stop_signal, "USR2");
         stage_close(&s);
         stage_open(&s); /* the signal is another now; the process is adopted */
         engine_adopt(s.engine, 0, epoch);
@@ -320,8 +320,8 @@ static void it_starts_clean_of_what_the_core_is(void **state)
                 "$HAVEN_NODE $HAVEN_CLUSTER $HAVEN_EPOCH $WORD; ls /proc/self/fd | wc -l; nice; "
                 "grep SigIgn /proc/self/status; cat /proc/self/oom_score_adj; } > report.new 2>&1; "
                 "mv report.new report; exec sleep 1000");
-        strcpy(r->user, "nobody");
-        r->environment = (char *[]){"WORD=own", NULL};
+        strcpy(r->process.user, "nobody");
+        r->process.environment = (char *[]){"WORD=own", NULL};
         assert_int_equal(system("true"), 0);
         char command[128];
         snprintf(command, sizeof(command), "chmod 777 %s", s.directory);
@@ -392,7 +392,7 @@ static void what_was_looked_for_before_is_not_killed_while_it_begins(void **stat
         static struct stage s;
 
         stage_init(&s, true);
-        stage_process(&s, "p", "exec sleep 1000")->ready_after = span_ms(100);
+        stage_process(&s, "p", "exec sleep 1000")->process.ready_after = span_ms(100);
         stage_open(&s);
         look_before(&s);
         engine_start(s.engine, 0, epoch, ENGINE_ALL, true);
@@ -409,9 +409,9 @@ static const char *own_program(struct stage *s)
 {
         struct config_resource *r = stage_process(s, "p", "exec sleep 1000");
 
-        free(r->argv[0]);
-        assert_true(asprintf(&r->argv[0], "%s/sh", s->directory) > 0);
-        return r->argv[0];
+        free(r->process.argv[0]);
+        assert_true(asprintf(&r->process.argv[0], "%s/sh", s->directory) > 0);
+        return r->process.argv[0];
 }
 
 static void each_start_looks_for_its_program(void **state)

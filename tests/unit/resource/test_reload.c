@@ -27,10 +27,10 @@ static void begin(void)
         stage_address(&s, "10.0.0.2/24");
 }
 
-/* A letter is a script, a capital letter the same script with another environment, a digit an address. */
+/* A letter is a script, a capital letter the same script with another command, a digit an address. */
 static void describe(struct generation *gen, const char *g, const char *h)
 {
-        static char *changed[] = {"WORD=other", NULL}, *after[] = {"g", NULL};
+        static char *after[] = {"g", NULL};
         const char *names[] = {g, h, third};
 
         gen->config = s.config;
@@ -46,7 +46,7 @@ static void describe(struct generation *gen, const char *g, const char *h)
                         int c = (unsigned char)names[k][i];
                         gen->resource[k][i] = s.resource[isdigit(c) ? 5 + c - '1' : tolower(c) - 'a'];
                         if (isupper(c))
-                                gen->resource[k][i].environment = changed;
+                                stage_change_script(&s, &gen->resource[k][i]);
                 }
         }
 }

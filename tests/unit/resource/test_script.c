@@ -21,7 +21,7 @@ static bool is_taken_as_running(enum script_style style, int code, const char *s
 
         stage_init(&s, false);
         struct config_resource *r = stage_script(&s, "a");
-        r->style = style;
+        r->script.style = style;
         int n = snprintf(text, sizeof(text),
                          "#!/bin/sh\necho \"$@\" >> %s/log\n[ $1 = start ] && exit 0\nprintf '%s'\nexit %d\n",
                          s.directory, says, code);
@@ -83,11 +83,11 @@ static void heartbeat_arguments_come_before_the_action(void **state)
 
         stage_init(&s, false);
         struct config_resource *r = stage_script(&s, "a");
-        r->style = SCRIPT_HEARTBEAT;
-        r->argv = realloc(r->argv, 4 * sizeof(char *));
-        r->argv[1] = strdup("10.0.0.3/24");
-        r->argv[2] = strdup("www");
-        r->argv[3] = NULL;
+        r->script.style = SCRIPT_HEARTBEAT;
+        r->script.argv = realloc(r->script.argv, 4 * sizeof(char *));
+        r->script.argv[1] = strdup("10.0.0.3/24");
+        r->script.argv[2] = strdup("www");
+        r->script.argv[3] = NULL;
         snprintf(path, sizeof(path), "%s/a", s.directory);
         assert_int_equal(file_replace(path, text, sizeof(text) - 1, 0755), 0);
         stage_open(&s);
@@ -247,13 +247,14 @@ static void a_script_that_fails_does_not_confirm_a_stop(void **state)
                 static struct stage s;
                 stage_init(&s, false);
                 struct config_resource *r = stage_script(&s, "a");
-                r->style = row[i].style;
+                r->script.style = row[i].style;
                 r->stop_timeout = span_s(1);
                 stage_open(&s);
                 engine_start(s.engine, 0, epoch, ENGINE_ALL, false);
                 stage_await(&s, ENGINE_STARTED);
                 if (row[i].text)
-                        assert_int_equal(file_replace(r->argv[0], row[i].text, strlen(row[i].text), 0755), 0);
+                        assert_int_equal(
+                                file_replace(r->script.argv[0], row[i].text, strlen(row[i].text), 0755), 0);
                 else
                         stage_unflag(&s, "a");
                 engine_stop(s.engine, 0);

@@ -134,7 +134,7 @@ static void begin(struct stage *s, const char *socket, const char *unit)
         struct config_resource *r = &s->resource[s->group.resource_count++];
         r->kind = RESOURCE_SERVICE;
         text_copy(r->name, sizeof(r->name), unit);
-        snprintf(r->unit, sizeof(r->unit), "%s.service", unit);
+        snprintf(r->service.unit, sizeof(r->service.unit), "%s.service", unit);
         r->start_timeout = r->stop_timeout = r->status_timeout = span_s(10);
         stage_open(s);
 }

@@ -1,0 +1,71 @@
+/* Queries that apply to a resource of any type. See resource_type.h. */
+#include "config/resource_type.h"
+
+#include "config/command.h"
+
+#include <string.h>
+
+const char *resource_kind_name(enum resource_kind kind)
+{
+        return resource_types[kind]->name;
+}
+
+bool resource_kind_is_copy(enum resource_kind kind)
+{
+        return resource_types[kind]->is_replicated;
+}
+
+enum resource_kind resource_kind_of(const char *word)
+{
+        for (size_t k = 0; k < resource_type_count; k++)
+                if (strcmp(resource_types[k]->name, word) == 0)
+                        return (enum resource_kind)k;
+        return RESOURCE_NONE;
+}
+
+char ***config_resource_list(struct config_resource *r, size_t i)
+{
+        size_t offset = i < RESOURCE_LISTS_MAX ? resource_type_of(r)->list_offsets[i] : 0;
+
+        return offset ? (char ***)((char *)r + offset) : NULL;
+}
+
+void config_resource_free(struct config_resource *r)
+{
+        char ***list;
+
+        for (size_t i = 0; (list = config_resource_list(r, i)); i++)
+                command_free(*list);
+        if (resource_type_of(r)->free_settings)
+                resource_type_of(r)->free_settings(r);
+}
+
+const struct ip *config_resource_ip(const struct config_resource *r)
+{
+        static const struct ip none;
+        size_t offset = resource_type_of(r)->ip_offset;
+
+        return offset ? (const struct ip *)((const char *)r + offset) : &none;
+}
+
+const char *config_resource_interface(const struct config_resource *r)
+{
+        size_t offset = resource_type_of(r)->interface_offset;
+
+        return offset ? (const char *)r + offset : "";
+}
+
+const struct config_bgp *config_resource_bgp(const struct config_resource *r)
+{
+        return r->kind == RESOURCE_ANYCAST ? &r->anycast.bgp : &config_as_address(r)->bgp;
+}
+
+const char *config_copy_path(const struct config_resource *r)
+{
+        return r->kind == RESOURCE_DRBD ? r->drbd.device : config_as_database(r)->data;
+}
+
+int config_copy_port(const struct config_resource *r)
+{
+        return r->kind == RESOURCE_DRBD ? r->drbd.port : config_as_database(r)->port;
+}

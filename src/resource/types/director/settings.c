@@ -1,0 +1,111 @@
+/* The settings and the descriptor of the resource type `director`. See config/resource_type.h. */
+#include "base/text.h"
+#include "config/build_inside.h"
+#include "config/command.h"
+#include "config/print_inside.h"
+#include "config/resource_section.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* Unlike in the other types, the offsets are relative to a separately allocated struct. */
+#define DIRECTOR(field) offsetof(struct config_director, field)
+
+static const char *const backends[] = {"ipvs", "nft", "auto", NULL};
+
+static const struct word words[] = {
+        {"director", "backend", &type_choice, .choices = backends, .offset = DIRECTOR(backend),
+         .fallback = "ipvs", .help = "kernel facility that balances the connections"},
+        {"director", "masquerade", &type_bool, .offset = DIRECTOR(masquerade), .fallback = "no",
+         .help = "whether to apply source NAT; requires backend = nft"},
+        {"director", "sync-interface", &type_device, .offset = DIRECTOR(sync_interface), .most = 16,
+         .fallback = "", .help = "interface for connection synchronization; default: none"},
+        {"director", "sync-id", &type_int, .offset = DIRECTOR(sync_id), .least = 0, .most = 255,
+         .fallback = "0", .help = "ID that distinguishes director pairs on one network"},
+        {"director", "sweep", &type_bool, .offset = DIRECTOR(sweep), .fallback = "no",
+         .help = "whether to remove virtual services that haven did not create"},
+        {"director", "ldirectord", &type_texts, .list = true, .offset = DIRECTOR(ldirectord), .most = 256,
+         .help = "ldirectord configuration files whose services are added"},
+};
+
+static void free_hooks(struct config_hooks *hooks)
+{
+        command_free(hooks->on_up);
+        command_free(hooks->on_down);
+}
+
+static void free_director(struct config_director *d)
+{
+        for (size_t i = 0; d && i < d->pool_count; i++) {
+                struct config_pool *p = &d->pool[i];
+                for (size_t k = 0; p->check && k < p->check_count; k++) {
+                        for (size_t j = 0; p->check[k].check && j < p->server_count; j++) {
+                                if (p->check[k].check[j])
+                                        check_done(p->check[k].check[j]);
+                                free(p->check[k].check[j]);
+                        }
+                        free(p->check[k].check);
+                        free(p->check[k].text);
+                }
+                for (size_t j = 0; j < p->server_count; j++)
+                        free_hooks(&p->server[j].hooks);
+                free_hooks(&p->all.hooks);
+                free(p->server);
+                free(p->check);
+        }
+        for (size_t i = 0; d && i < d->virtual_count; i++) {
+                command_free(d->virtual[i].pool);
+                free_hooks(&d->virtual[i].hooks);
+        }
+        if (d) {
+                command_free(d->ldirectord);
+                free(d->pool);
+                free(d->virtual);
+        }
+        free(d);
+}
+
+static void finish(struct config_resource *r)
+{
+        r->start_timeout = r->stop_timeout = RESOURCE_KERNEL_TIMEOUT;
+}
+
+static void free_settings(struct config_resource *r)
+{
+        free_director(r->director);
+}
+
+static void print(const struct config *c, const struct config_resource *r, FILE *to)
+{
+        print_director(c, r->director, to);
+}
+
+static int compare_extra(const struct config_resource *a, const struct config_resource *b, const char *who,
+                         FILE *to)
+{
+        return compare_directors(a->director, b->director, who, to);
+}
+
+static bool same_instance(const struct config_resource *a, const struct config_resource *b)
+{
+        const struct config_director *x = a->director, *y = b->director;
+
+        return strcmp(x->sync_interface, y->sync_interface) == 0 && x->sync_id == y->sync_id &&
+               x->sweep == y->sweep && x->backend == y->backend && x->masquerade == y->masquerade;
+}
+
+const struct resource_type resource_type_director = {
+        .name = "director",
+        .words = words,
+        .word_count = COUNT(words),
+        .build = build_director,
+        .finish = finish,
+        .free_settings = free_settings,
+        .print = print,
+        .compare_extra = compare_extra,
+        .same_instance = same_instance,
+        .freeze = FREEZE_BY_STOP,
+        .ignores_addresses = true,
+        .restarts_alone = true,
+        .notes_follow_name = true,
+};

@@ -1,0 +1,65 @@
+/* The settings and the descriptor of the resource type `filesystem`. See config/resource_type.h. */
+#include "base/text.h"
+#include "config/resource_section.h"
+
+#include <string.h>
+
+static const char *const disk_guards[] = {"cluster", "reservation", "lease", NULL};
+
+static const struct word words[] = {
+        {"filesystem", "device", &type_path, .required = true, .offset = RESOURCE_FIELD(filesystem.device),
+         .most = 256, .help = "the shared disk, such as /dev/disk/by-id/..."},
+        {"filesystem", "type", &type_text, .offset = RESOURCE_FIELD(filesystem.fstype), .most = 32,
+         .fallback = "", .at_first = "", .help = "file system type, such as ext4 or xfs; default: detected"},
+        {"filesystem", "options", &type_text, .offset = RESOURCE_FIELD(filesystem.mount_options), .most = 256,
+         .fallback = "", .at_first = "", .help = "mount options, such as noatime,discard"},
+        {"filesystem", "guard", &type_choice, .choices = disk_guards,
+         .offset = RESOURCE_FIELD(filesystem.guard), .fallback = "cluster", .at_first = "",
+         .help = "mechanism that keeps a failed node from writing to the disk"},
+        {"filesystem", "lease", &type_path, .offset = RESOURCE_FIELD(filesystem.lease), .most = 256,
+         .fallback = "", .at_first = "", .help = "shared partition of at least 1 MiB for guard = lease"},
+        {"filesystem", "key", &type_path, .offset = RESOURCE_FIELD(filesystem.key), .most = 256,
+         .fallback = "", .at_first = "", .help = "key file of an encrypted disk"},
+        {"filesystem", "key-command", &type_command, .offset = RESOURCE_FIELD(filesystem.key_command),
+         .fallback = "", .at_first = "", .help = "command that prints the passphrase of an encrypted disk"},
+        DURATION_WORD("filesystem", "monitor-interval", status_interval, DAY, "10s",
+                      "interval between health checks"),
+        DURATION_WORD("filesystem", "monitor-timeout", status_timeout, HOUR, "20s",
+                      "timeout for one health check"),
+        DURATION_WORD("filesystem", "start-timeout", start_timeout, HOUR, "5m",
+                      "timeout for mounting, excluding fsck"),
+        DURATION_WORD("filesystem", "stop-timeout", stop_timeout, HOUR, "1m", "timeout for unmounting"),
+};
+
+static void parse_title(struct tree *t, const struct entry *e, struct config_resource *r)
+{
+        resource_parse_directory_title(t, e, r, "filesystem /srv/data { device = ... }");
+}
+
+static void mount_point(const struct config_resource *r, char path[static RESOURCE_PATH_SIZE])
+{
+        text_copy(path, RESOURCE_PATH_SIZE, r->name);
+}
+
+static bool same_instance(const struct config_resource *a, const struct config_resource *b)
+{
+        const struct config_filesystem_resource *x = &a->filesystem, *y = &b->filesystem;
+
+        /* The key of an encrypted disk can change while the disk is open. */
+        return strcmp(x->device, y->device) == 0 && strcmp(x->fstype, y->fstype) == 0 &&
+               strcmp(x->mount_options, y->mount_options) == 0 && x->guard == y->guard &&
+               strcmp(x->lease, y->lease) == 0;
+}
+
+const struct resource_type resource_type_filesystem = {
+        .name = "filesystem",
+        .words = words,
+        .word_count = COUNT(words),
+        .list_offsets = {RESOURCE_FIELD(filesystem.key_command)},
+        .parse_title = parse_title,
+        .mount_point = mount_point,
+        .same_instance = same_instance,
+        .has_cgroup = true,
+        .is_separable = true,
+        .probed_on_standby = true,
+};
