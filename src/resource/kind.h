@@ -7,10 +7,10 @@
  * loop. */
 #pragma once
 
+#include "base/handle.h"
 #include "config/config.h"
 #include "config/resource_type.h"
 #include "resource/engine.h"
-#include "resource/handle.h"
 
 #include <stdbool.h>
 

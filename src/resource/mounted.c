@@ -4,8 +4,8 @@
 #include "resource/mounted.h"
 
 #include "base/cover.h"
+#include "base/handle.h"
 #include "base/text.h"
-#include "resource/handle.h"
 
 #include <fcntl.h>
 #include <stdlib.h>
