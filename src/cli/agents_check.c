@@ -3,6 +3,7 @@
  * may be installed on the nodes that need it. */
 #include "cli/agents.h"
 
+#include "base/json.h"
 #include "base/text.h"
 #include "config/judge_company.h"
 #include "config/secret.h"
@@ -44,7 +45,7 @@ static const json_t *find_parameter(const json_t *meta, const char *name)
         size_t i;
 
         json_array_foreach(json_object_get(meta, "parameters"), i,
-                           p) if (strcmp(cli_text(p, "name"), name) == 0) return p;
+                           p) if (strcmp(json_get_string(p, "name"), name) == 0) return p;
         return NULL;
 }
 
@@ -57,10 +58,10 @@ static void complain_unknown(struct subject *s, struct config_place where, const
         size_t i, count = 0;
 
         json_array_foreach(json_object_get(s->meta, "parameters"), i, p) if (count < PARAMETERS_MAX)
-                known[count++] = cli_text(p, "name");
+                known[count++] = json_get_string(p, "name");
         count += words_of("ocf", &known[count]);
         const char *meant = nearest(name, known, count);
-        const char *title = meant ? cli_text(find_parameter(s->meta, meant), "title") : "";
+        const char *title = meant ? json_get_string(find_parameter(s->meta, meant), "title") : "";
         s->good = false;
         if (meant)
                 say(s, where, "ocf %s: %s has no parameter '%s': did you mean %s?%s%.*s%s", r->name,
@@ -106,7 +107,7 @@ static bool is_choice(const json_t *parameter, const char *text)
  * some agents declare a parameter as boolean although its description lists further values. */
 static bool is_documented(const json_t *parameter, const char *value)
 {
-        const char *description = cli_text(parameter, "text");
+        const char *description = json_get_string(parameter, "text");
         size_t n = strlen(value);
 
         for (const char *quote = description; (quote = strpbrk(quote, "\"'")); quote++)
@@ -118,7 +119,7 @@ static bool is_documented(const json_t *parameter, const char *value)
 /* Returns a description of the expected value if `text` is invalid, or NULL if it is valid. */
 static const char *wrong_with(const json_t *parameter, const char *text)
 {
-        const char *type = cli_text(parameter, "type");
+        const char *type = json_get_string(parameter, "type");
 
         if (strcmp(type, "integer") == 0 && !is_number(text))
                 return "a number";
@@ -141,7 +142,7 @@ static void check_parameter(struct subject *s, const char *setting, struct confi
         }
         /* Do not enforce the declared type if the agent's own default violates it. For example, some agents
          * declare a parameter as an integer but have a default that is not a number. */
-        const char *own = cli_text(p, "default"), *right = wrong_with(p, value);
+        const char *own = json_get_string(p, "default"), *right = wrong_with(p, value);
         if (!right || !value[0] || (own[0] && wrong_with(p, own)) || is_documented(p, value))
                 return;
         s->good = false;
@@ -168,14 +169,14 @@ static void check_required(struct subject *s)
 
         json_array_foreach(json_object_get(s->meta, "parameters"), i, p)
         {
-                const char *name = cli_text(p, "name");
-                if (!json_is_true(json_object_get(p, "required")) || cli_text(p, "default")[0] ||
+                const char *name = json_get_string(p, "name");
+                if (!json_is_true(json_object_get(p, "required")) || json_get_string(p, "default")[0] ||
                     value_of(r, name))
                         continue;
                 s->good = false;
                 say(s, r->place,
                     "ocf %s: %s requires the parameter %s: %.*s; add the parameter to this ocf section",
-                    r->name, r->ocf.agent, name, TITLE, cli_text(p, "title"));
+                    r->name, r->ocf.agent, name, TITLE, json_get_string(p, "title"));
         }
 }
 
@@ -203,7 +204,7 @@ static void note_same(const struct subject *s, const struct config_resource *oth
 
         json_array_foreach(json_object_get(s->meta, "parameters"), i, p)
         {
-                const char *name = cli_text(p, "name"), *own = value_of(r, name),
+                const char *name = json_get_string(p, "name"), *own = value_of(r, name),
                            *its = value_of(other, name);
                 if (own && its && json_is_true(json_object_get(p, "unique")) && strcmp(own, its) == 0)
                         say(s, r->place,

@@ -138,9 +138,6 @@ bool cli_screen(void);
 /* Returns true if stdout is such a terminal (see cli_screen()) and NO_COLOR is not set. */
 bool cli_colour(void);
 
-/* Return a member of a JSON object, or "" or 0 if the member is missing or has another type. */
-const char *cli_text(const json_t *object, const char *member);
-long long cli_number(const json_t *object, const char *member);
 /* Returns true if `word` is in the space-separated list `words`, such as the list of nodes on which a group
  * has failed. */
 bool cli_has_word(const char *words, const char *word);

@@ -2,6 +2,7 @@
  * in agents_try.c. */
 #include "cli/agents.h"
 
+#include "base/json.h"
 #include "base/text.h"
 #include "cli/result.h"
 
@@ -49,12 +50,12 @@ static void print_text(const char *text, int indent)
 
 static void print_parameter(const json_t *p)
 {
-        const char *own = cli_text(p, "default"), *text = cli_text(p, "text");
+        const char *own = json_get_string(p, "default"), *text = json_get_string(p, "text");
         const json_t *choice;
         size_t i;
 
         printf("\n  ");
-        text_print(stdout, cli_text(p, "name"));
+        text_print(stdout, json_get_string(p, "name"));
         if (json_is_true(json_object_get(p, "required")))
                 printf(" (required)");
         if (json_is_true(json_object_get(p, "reloadable")))
@@ -69,7 +70,7 @@ static void print_parameter(const json_t *p)
                 text_print(stdout, json_string_value(choice));
         }
         putchar('\n');
-        print_text(text[0] ? text : cli_text(p, "title"), 6);
+        print_text(text[0] ? text : json_get_string(p, "title"), 6);
 }
 
 static void print_times(const json_t *meta)
@@ -81,7 +82,7 @@ static void print_times(const json_t *meta)
 
         json_array_foreach(json_object_get(meta, "actions"), i, action)
         {
-                const char *name = cli_text(action, "name");
+                const char *name = json_get_string(action, "name");
                 json_int_t interval = json_integer_value(json_object_get(action, "interval"));
                 if (strcmp(name, "start") != 0 && strcmp(name, "stop") != 0 && strcmp(name, "monitor") != 0)
                         continue;
@@ -109,7 +110,7 @@ static void print_example(const char *agent, const json_t *meta)
                 if (!json_is_true(json_object_get(p, "required")))
                         continue;
                 printf("      ");
-                text_print(stdout, cli_text(p, "name"));
+                text_print(stdout, json_get_string(p, "name"));
                 printf(" = ...\n");
         }
         printf("  }\n");
@@ -140,9 +141,9 @@ static enum cli_status explain(const char *agent, bool as_json)
                 putchar('\n');
         } else {
                 printf("%s: ", agent);
-                text_print(stdout, cli_text(meta, "title"));
+                text_print(stdout, json_get_string(meta, "title"));
                 printf("\n\n");
-                print_text(cli_text(meta, "text"), 2);
+                print_text(json_get_string(meta, "text"), 2);
                 printf("\nParameters:\n");
                 const json_t *p;
                 size_t i;

@@ -6,6 +6,7 @@
 #include "api/view_text.h"
 #include "base/duration.h"
 #include "base/instant.h"
+#include "base/json.h"
 #include "base/text.h"
 
 #include <assert.h>
@@ -40,10 +41,11 @@ static void print_own(const json_t *c)
 {
         char age[SPAN_TEXT];
 
-        print_part("node %s  %s  %s", cli_text(c, "node"), cli_text(c, "name"), cli_text(c, "state"));
+        print_part("node %s  %s  %s", json_get_string(c, "node"), json_get_string(c, "name"),
+                   json_get_string(c, "state"));
         if (age_of(c, "age_us", age)[0])
                 print_part(" for %s", age);
-        print_part("%s%s", cli_text(c, "text")[0] ? ": " : "", cli_text(c, "text"));
+        print_part("%s%s", json_get_string(c, "text")[0] ? ": " : "", json_get_string(c, "text"));
         putchar('\n');
 }
 
@@ -51,13 +53,13 @@ static void print_watched(const json_t *w)
 {
         char age[SPAN_TEXT];
 
-        print_part("%s:%s@%s  %s", cli_text(w, "watch"), cli_text(w, "service"), cli_text(w, "host"),
-                   cli_text(w, "state"));
+        print_part("%s:%s@%s  %s", json_get_string(w, "watch"), json_get_string(w, "service"),
+                   json_get_string(w, "host"), json_get_string(w, "state"));
         if (age_of(w, "age_us", age)[0])
                 print_part(" for %s", age);
-        if (cli_text(w, "quiet")[0])
-                print_part(" (%s)", cli_text(w, "quiet"));
-        print_part("%s%s", cli_text(w, "text")[0] ? ": " : "", cli_text(w, "text"));
+        if (json_get_string(w, "quiet")[0])
+                print_part(" (%s)", json_get_string(w, "quiet"));
+        print_part("%s%s", json_get_string(w, "text")[0] ? ": " : "", json_get_string(w, "text"));
         putchar('\n');
 }
 
@@ -65,10 +67,11 @@ static void print_mark(const json_t *m)
 {
         char left[SPAN_TEXT];
 
-        print_part("%s  %s by %s", cli_text(m, "about"), cli_text(m, "kind"), cli_text(m, "who"));
+        print_part("%s  %s by %s", json_get_string(m, "about"), json_get_string(m, "kind"),
+                   json_get_string(m, "who"));
         if (age_of(m, "left_us", left)[0])
                 print_part(", expires in %s", left);
-        print_part("%s%s", cli_text(m, "text")[0] ? ": " : "", cli_text(m, "text"));
+        print_part("%s%s", json_get_string(m, "text")[0] ? ": " : "", json_get_string(m, "text"));
         putchar('\n');
 }
 
@@ -157,7 +160,7 @@ static enum cli_status say(const struct arguments *a, const char *command, const
         enum cli_status r = ask(a->socket, request, PATIENCE_LOOK_S, &answer);
         if (r != CLI_DONE)
                 return r;
-        printf("%s: %s\n", about, cli_text(answer, "text"));
+        printf("%s: %s\n", about, json_get_string(answer, "text"));
         json_decref(answer);
         return CLI_DONE;
 }

@@ -2,6 +2,7 @@
 #include "cli/database.h"
 
 #include "base/instant.h"
+#include "base/json.h"
 #include "base/text.h"
 
 #include <string.h>
@@ -15,15 +16,16 @@ static json_t *describe(struct database_run *run, const char *node)
                 database_exchange(run, json_pack("{s:s, s:s, s:s, s:s}", "command", "database", "group",
                                                  run->group, "node", node, "operation", "status"));
         const json_t *server = json_object_get(answer, "database");
-        bool busy = strcmp(cli_text(server, "state"), "running") == 0;
-        json_t *line =
-                !answer ? NULL
-                        : json_pack("{s:s, s:s, s:s, s:b, s:b, s:s?}", "node", node, "role",
-                                    server ? cli_text(server, "role") : "unknown", "text",
-                                    server ? cli_text(server, "text") : cli_text(answer, "error"), "paused",
-                                    json_is_true(json_object_get(server, "paused")), "restart_pending",
-                                    json_is_true(json_object_get(server, "restart_pending")), "operation",
-                                    busy ? cli_text(server, "operation") : NULL);
+        bool busy = strcmp(json_get_string(server, "state"), "running") == 0;
+        json_t *line = !answer ? NULL
+                               : json_pack("{s:s, s:s, s:s, s:b, s:b, s:s?}", "node", node, "role",
+                                           server ? json_get_string(server, "role") : "unknown", "text",
+                                           server ? json_get_string(server, "text")
+                                                  : json_get_string(answer, "error"),
+                                           "paused", json_is_true(json_object_get(server, "paused")),
+                                           "restart_pending",
+                                           json_is_true(json_object_get(server, "restart_pending")),
+                                           "operation", busy ? json_get_string(server, "operation") : NULL);
 
         json_decref(answer);
         return line;
@@ -31,14 +33,14 @@ static json_t *describe(struct database_run *run, const char *node)
 
 static void print_status(const json_t *line)
 {
-        text_print(stdout, cli_text(line, "node"));
+        text_print(stdout, json_get_string(line, "node"));
         fputs(": ", stdout);
-        text_print(stdout, cli_text(line, "text"));
+        text_print(stdout, json_get_string(line, "text"));
         if (json_is_true(json_object_get(line, "restart_pending")))
                 fputs(" (restart pending)", stdout);
-        if (cli_text(line, "operation")[0]) {
+        if (json_get_string(line, "operation")[0]) {
                 fputs(" (running: ", stdout);
-                text_print(stdout, cli_text(line, "operation"));
+                text_print(stdout, json_get_string(line, "operation"));
                 putchar(')');
         }
         putchar('\n');
@@ -102,8 +104,9 @@ static bool choose_data(struct database_run *run, const char *node)
                 bool chosen = json_is_true(json_object_get(answer, "ok"));
 
                 if (answer && !chosen &&
-                    (strcmp(cli_text(answer, "code"), "no-data") != 0 || instant_reached(instant_now(), end)))
-                        database_fail(run, node, "%s", cli_text(answer, "error"));
+                    (strcmp(json_get_string(answer, "code"), "no-data") != 0 ||
+                     instant_reached(instant_now(), end)))
+                        database_fail(run, node, "%s", json_get_string(answer, "error"));
                 json_decref(answer);
                 if (chosen || run->status != CLI_DONE)
                         return chosen;

@@ -4,6 +4,7 @@
 #include "api/request.h"
 #include "api/view_json.h"
 #include "api/view_text.h"
+#include "base/json.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -120,7 +121,7 @@ static json_t *next_line(struct reading *r, enum cli_status *ret_status)
 static void take_event(struct reading *r, json_t *event)
 {
         r->last = json_integer_value(json_object_get(event, "number"));
-        if (r->about && strcmp(cli_text(event, "subject"), r->about) != 0)
+        if (r->about && strcmp(json_get_string(event, "subject"), r->about) != 0)
                 return;
         if (!r->past) {
                 print_event(r->a, event);

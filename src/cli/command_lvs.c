@@ -1,5 +1,6 @@
 /* `haven lvs`, which shows the tables of the directors (load balancers), and the commands that drain real
  * servers. */
+#include "base/json.h"
 #include "cli/connection.h"
 #include "cli/lvs_text.h"
 
@@ -22,8 +23,8 @@ static bool is_old(const json_t *lvs)
 
         json_array_foreach(json_object_get(lvs, "directors"), i, director)
         {
-                if (strcmp(cli_text(director, "state"), "active") == 0 &&
-                    cli_number(director, "read_ms_ago") > OLD_MS)
+                if (strcmp(json_get_string(director, "state"), "active") == 0 &&
+                    json_get_integer(director, "read_ms_ago") > OLD_MS)
                         return true;
         }
         return false;
@@ -73,7 +74,7 @@ enum cli_status command_drain(const struct command *command, const struct argume
 
         if (status != CLI_DONE)
                 return status;
-        puts(cli_text(answer, "text"));
+        puts(json_get_string(answer, "text"));
         json_decref(answer);
         return CLI_DONE;
 }

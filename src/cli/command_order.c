@@ -3,6 +3,7 @@
 #include "cli/connection.h"
 
 #include "base/instant.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "cli/goal.h"
 #include "cli/result.h"
@@ -65,7 +66,7 @@ static enum cli_status order_goal(const struct command *command, const struct ar
         status = ask(a->socket, request, PATIENCE_ORDER_S, &answer);
         if (status != CLI_DONE)
                 return status;
-        const char *text = cli_text(answer, "text");
+        const char *text = json_get_string(answer, "text");
         if (!waits)
                 print_accepted(a, goal, text);
         else if (strncmp(text, "done; ", 6) == 0)

@@ -4,6 +4,7 @@
 #include "api/view_json.h"
 #include "api/view_text.h"
 #include "base/duration.h"
+#include "base/json.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -28,7 +29,7 @@ static enum cli_status print_view(const json_t *json, print_fn *print)
 /* Prints `before` and the member `name`, unless the member is empty or missing. */
 static void print_field(const json_t *object, const char *name, const char *before)
 {
-        const char *text = cli_text(object, name);
+        const char *text = json_get_string(object, name);
 
         if (text[0])
                 printf("%s%s", before, text);

@@ -4,6 +4,7 @@
 #include "cli/connection.h"
 
 #include "api/view_json.h"
+#include "base/json.h"
 
 #include <assert.h>
 #include <stdlib.h>
@@ -23,7 +24,7 @@ static void offer_names(const char *socket, const char *key, const char *start, 
 
         json_array_foreach(json_object_get(json_object_get(answer, "view"), key), i, item)
         {
-                offer(cli_text(item, "name"), start, to);
+                offer(json_get_string(item, "name"), start, to);
         }
         json_decref(answer);
 }
@@ -38,17 +39,18 @@ static void offer_watched(const char *socket, const char *start, FILE *to)
 
         json_array_foreach(json_object_get(json_object_get(answer, "checks"), "watched"), i, item)
         {
-                const char *watch = cli_text(item, "watch"), *service = cli_text(item, "service");
+                const char *watch = json_get_string(item, "watch"),
+                           *service = json_get_string(item, "service");
                 char name[4][256] = {{0}};
 
                 snprintf(name[0], sizeof(name[0]), "%s", watch);
                 if (strchr(start, ':')) {
                         snprintf(name[1], sizeof(name[1]), "%s:%s", watch, service);
                         snprintf(name[2], sizeof(name[2]), "%s:%s@%s", watch, service,
-                                 cli_text(item, "host"));
+                                 json_get_string(item, "host"));
                 }
                 if (start[0] == '@')
-                        snprintf(name[3], sizeof(name[3]), "@%s", cli_text(item, "host"));
+                        snprintf(name[3], sizeof(name[3]), "@%s", json_get_string(item, "host"));
                 for (int k = 0; k < 4; k++) {
                         if (name[k][0] && !json_object_get(seen, name[k]))
                                 offer(name[k], start, to);
@@ -67,7 +69,7 @@ static void offer_marked(const char *socket, const char *start, FILE *to)
 
         json_array_foreach(json_object_get(json_object_get(answer, "checks"), "marks"), i, item)
         {
-                offer(cli_text(item, "about"), start, to);
+                offer(json_get_string(item, "about"), start, to);
         }
         json_decref(answer);
 }
@@ -83,7 +85,7 @@ static void offer_servers(const char *socket, const char *start, FILE *to)
                 {
                         json_array_foreach(json_object_get(service, "servers"), n, server)
                         {
-                                const char *name = cli_text(server, "address");
+                                const char *name = json_get_string(server, "address");
 
                                 if (!json_object_get(seen, name))
                                         offer(name, start, to);

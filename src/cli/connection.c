@@ -3,6 +3,7 @@
 #include "cli/connection.h"
 
 #include "base/instant.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "cli/result.h"
 #include "main/alive.h"
@@ -184,7 +185,7 @@ enum cli_status say_refused(const json_t *answer)
         bool differs = why && is_unknown(answer, why) && release_differs(answer, release);
 
         if (json_is_string(json_object_get(answer, "code")))
-                result_set("code", json_string(cli_text(answer, "code")));
+                result_set("code", json_string(json_get_string(answer, "code")));
         return cli_fail(
                 "%s%s%s%s",
                 why ? why : "havend rejected the request without giving a reason; see 'journalctl -u havend'",
@@ -193,7 +194,7 @@ enum cli_status say_refused(const json_t *answer)
 
 static bool is_query(const json_t *request)
 {
-        return cli_has_word("status checks lvs explain events foresee", cli_text(request, "command"));
+        return cli_has_word("status checks lvs explain events foresee", json_get_string(request, "command"));
 }
 
 enum cli_status ask(const char *socket, json_t *request, int patience_s, json_t **ret_answer)

@@ -3,6 +3,7 @@
 #include "cli/database.h"
 
 #include "base/instant.h"
+#include "base/json.h"
 
 #include <string.h>
 
@@ -50,7 +51,7 @@ static bool check_nodes(struct database_run *run, struct plan *p)
                 if (!server)
                         return false;
                 if (i == p->primary) {
-                        p->pid = cli_number(server, "pid");
+                        p->pid = json_get_integer(server, "pid");
                         p->lowers_limits = json_is_true(json_object_get(server, "lowers_limits"));
                 }
                 json_decref(server);
@@ -74,14 +75,14 @@ static long long wait_until_ready(struct database_run *run, const char *node)
                 json_t *server = database_call(run, node, "status", NULL);
 
                 if (json_is_true(json_object_get(server, "ready")))
-                        pid = cli_number(server, "pid");
+                        pid = json_get_integer(server, "pid");
                 else if (server && instant_reached(instant_now(), end))
                         database_fail(
                                 run, node,
                                 "timed out waiting for the replica to catch up with the primary (its last status was \"%s\"); follow its progress with 'haven database status %s'",
-                                cli_text(server, "text"), run->group);
+                                json_get_string(server, "text"), run->group);
                 else if (server)
-                        database_progress(run, node, "%s", cli_text(server, "text"));
+                        database_progress(run, node, "%s", json_get_string(server, "text"));
                 json_decref(server);
                 database_sleep();
         }

@@ -3,6 +3,7 @@
 #include "cli/database.h"
 
 #include "base/instant.h"
+#include "base/json.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -109,10 +110,10 @@ static json_t *demand(struct database_run *run, const char *node, json_t *reques
 
         if (!answer || json_is_true(json_object_get(answer, "ok")))
                 return answer;
-        bool too_old =
-                strncmp(cli_text(answer, "error"), "unknown command", strlen("unknown command")) == 0 &&
-                release_differs(answer, release);
-        database_fail(run, node, "%s", too_old ? release : cli_text(answer, "error"));
+        bool too_old = strncmp(json_get_string(answer, "error"), "unknown command",
+                               strlen("unknown command")) == 0 &&
+                       release_differs(answer, release);
+        database_fail(run, node, "%s", too_old ? release : json_get_string(answer, "error"));
         json_decref(answer);
         return NULL;
 }
@@ -147,23 +148,23 @@ json_t *database_call(struct database_run *run, const char *node, const char *op
 bool database_operate(struct database_run *run, const char *node, const char *operation, const char *duration)
 {
         json_t *server = database_call(run, node, operation, duration);
-        long long id = cli_number(server, "id");
+        long long id = json_get_integer(server, "id");
 
-        while (server && cli_number(server, "id") == id &&
-               strcmp(cli_text(server, "state"), "running") == 0) {
+        while (server && json_get_integer(server, "id") == id &&
+               strcmp(json_get_string(server, "state"), "running") == 0) {
                 json_decref(server);
                 database_sleep();
                 server = database_call(run, node, "status", NULL);
-                if (strcmp(cli_text(server, "state"), "running") == 0)
-                        database_progress(run, node, "%s", cli_text(server, "text"));
+                if (strcmp(json_get_string(server, "state"), "running") == 0)
+                        database_progress(run, node, "%s", json_get_string(server, "text"));
         }
-        if (server && cli_number(server, "id") != id)
+        if (server && json_get_integer(server, "id") != id)
                 database_fail(
                         run, node,
                         "the operation was interrupted by another 'haven database' command, or by a restart of havend; see 'haven database status %s'",
                         run->group);
-        else if (server && strcmp(cli_text(server, "state"), "done") != 0)
-                database_fail(run, node, "%s", cli_text(server, "error"));
+        else if (server && strcmp(json_get_string(server, "state"), "done") != 0)
+                database_fail(run, node, "%s", json_get_string(server, "error"));
         json_decref(server);
         return run->status == CLI_DONE;
 }
@@ -173,17 +174,17 @@ static void read_group(const json_t *json, struct database_group *g)
         const json_t *copy;
         size_t i;
 
-        text_copy(g->state, sizeof(g->state), cli_text(json, "state"));
-        text_copy(g->primary, sizeof(g->primary), cli_text(json, "node"));
-        text_copy(g->text, sizeof(g->text), cli_text(json, "text"));
-        text_copy(g->failed_on, sizeof(g->failed_on), cli_text(json, "failed_on"));
+        text_copy(g->state, sizeof(g->state), json_get_string(json, "state"));
+        text_copy(g->primary, sizeof(g->primary), json_get_string(json, "node"));
+        text_copy(g->text, sizeof(g->text), json_get_string(json, "text"));
+        text_copy(g->failed_on, sizeof(g->failed_on), json_get_string(json, "failed_on"));
         json_array_foreach(json_object_get(json, "copies"), i, copy)
         {
                 if (g->node_count < NODES_MAX)
-                        text_copy(g->node[g->node_count++], NAME_SIZE, cli_text(copy, "node"));
+                        text_copy(g->node[g->node_count++], NAME_SIZE, json_get_string(copy, "node"));
                 g->has_synchronous_replica |= json_is_true(json_object_get(copy, "counts")) &&
                                               !json_is_true(json_object_get(copy, "never_promoted")) &&
-                                              strcmp(cli_text(copy, "node"), g->primary) != 0;
+                                              strcmp(json_get_string(copy, "node"), g->primary) != 0;
         }
 }
 
@@ -195,7 +196,7 @@ bool database_read_group(struct database_run *run, struct database_group *ret_gr
         *ret_group = (struct database_group){0};
         json_array_foreach(json_object_get(json_object_get(answer, "view"), "groups"), i, group)
         {
-                if (strcmp(cli_text(group, "name"), run->group) == 0)
+                if (strcmp(json_get_string(group, "name"), run->group) == 0)
                         read_group(group, ret_group);
         }
         if (answer && ret_group->node_count == 0)

@@ -3,6 +3,7 @@
 
 #include "api/view_json.h"
 #include "base/duration.h"
+#include "base/json.h"
 #include "base/text.h"
 #include "cli/connection.h"
 #include "cli/result.h"
@@ -79,11 +80,11 @@ static void take_line(struct waiter *w, const json_t *line)
                 set_state(w, goal_evaluate(w->goal, w->view, w->text));
                 return;
         }
-        const char *error = cli_text(line, "error");
+        const char *error = json_get_string(line, "error");
         text_copy(w->text, sizeof(w->text),
                   error[0] ? error
                            : "the response contains no status; check that the socket belongs to havend");
-        set_state(w, strcmp(cli_text(line, "code"), "busy") == 0 ? GOAL_PENDING : GOAL_INVALID);
+        set_state(w, strcmp(json_get_string(line, "code"), "busy") == 0 ? GOAL_PENDING : GOAL_INVALID);
 }
 
 /* Waits for at most `ms` milliseconds, and evaluates the lines that have arrived. Returns true if there was

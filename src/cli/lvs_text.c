@@ -1,6 +1,7 @@
 /* Prints the state of the directors (load balancers) as text, either in full or as a list of changes. */
 #include "cli/lvs_text.h"
 
+#include "base/json.h"
 #include "cli/cli.h"
 
 #include <string.h>
@@ -19,13 +20,13 @@ static void print_rate(long long bytes_s, FILE *to)
 
 static void print_traffic(const json_t *traffic, FILE *to)
 {
-        fprintf(to, ", %lld/s new", cli_number(traffic, "connections_s"));
+        fprintf(to, ", %lld/s new", json_get_integer(traffic, "connections_s"));
         if (!json_object_get(traffic, "bytes_in_s"))
                 return;
         fprintf(to, ", ");
-        print_rate(cli_number(traffic, "bytes_in_s"), to);
+        print_rate(json_get_integer(traffic, "bytes_in_s"), to);
         fprintf(to, " in, ");
-        print_rate(cli_number(traffic, "bytes_out_s"), to);
+        print_rate(json_get_integer(traffic, "bytes_out_s"), to);
         fprintf(to, " out");
 }
 
@@ -36,10 +37,11 @@ static void print_checks(const json_t *server, FILE *to)
 
         json_array_foreach(json_object_get(server, "checks"), i, check)
         {
-                if (strcmp(cli_text(check, "state"), "up") != 0)
-                        fprintf(to, "        check %s is %s%s%s\n", cli_text(check, "name"),
-                                cli_text(check, "state"), cli_text(check, "text")[0] ? ": " : "",
-                                cli_text(check, "text"));
+                if (strcmp(json_get_string(check, "state"), "up") != 0)
+                        fprintf(to, "        check %s is %s%s%s\n", json_get_string(check, "name"),
+                                json_get_string(check, "state"),
+                                json_get_string(check, "text")[0] ? ": " : "",
+                                json_get_string(check, "text"));
         }
 }
 
@@ -48,19 +50,20 @@ static void print_server(const json_t *server, bool there, const char *before, F
         const json_t *wanted = json_object_get(server, "weight_wanted"),
                      *weight = json_object_get(server, "weight");
 
-        fprintf(to, "    %s%-24s %-6s %-10s", before, cli_text(server, "address"),
-                cli_text(server, "forward"), cli_text(server, "state"));
+        fprintf(to, "    %s%-24s %-6s %-10s", before, json_get_string(server, "address"),
+                json_get_string(server, "forward"), json_get_string(server, "state"));
         if (weight)
-                fprintf(to, " weight %lld, %lld active, %lld inactive", cli_number(server, "weight"),
-                        cli_number(server, "active"), cli_number(server, "inactive"));
+                fprintf(to, " weight %lld, %lld active, %lld inactive", json_get_integer(server, "weight"),
+                        json_get_integer(server, "active"), json_get_integer(server, "inactive"));
         else if (wanted && !there)
-                fprintf(to, " weight %lld", cli_number(server, "weight_wanted"));
+                fprintf(to, " weight %lld", json_get_integer(server, "weight_wanted"));
         else
                 fprintf(to, " not in the kernel's load-balancing table");
         if (weight)
                 print_traffic(json_object_get(server, "traffic"), to);
-        if (weight && wanted && cli_number(server, "weight") != cli_number(server, "weight_wanted"))
-                fprintf(to, "; intended weight %lld", cli_number(server, "weight_wanted"));
+        if (weight && wanted &&
+            json_get_integer(server, "weight") != json_get_integer(server, "weight_wanted"))
+                fprintf(to, "; intended weight %lld", json_get_integer(server, "weight_wanted"));
         putc('\n', to);
         print_checks(server, to);
 }
@@ -69,10 +72,10 @@ static void print_server(const json_t *server, bool there, const char *before, F
  * service only partly or not at all, prints the reason. */
 static void print_standing(const json_t *service, FILE *to)
 {
-        if (strcmp(cli_text(service, "standing"), "self") == 0)
+        if (strcmp(json_get_string(service, "standing"), "self") == 0)
                 fprintf(to,
                         "; this standby node is itself a real server, so the other real servers are added only when this node takes over the group");
-        else if (strcmp(cli_text(service, "standing"), "out") == 0)
+        else if (strcmp(json_get_string(service, "standing"), "out") == 0)
                 fprintf(to,
                         "; this standby node already has the service's IP address, so the virtual service is added to the kernel's table only when this node takes over the group");
 }
@@ -84,12 +87,12 @@ static void print_service(const json_t *service, bool there, FILE *to)
         const json_t *server, *fallback = json_object_get(service, "fallback");
         size_t i, count = json_array_size(json_object_get(service, "servers"));
 
-        fprintf(to, "  %s  %s, scheduler %s, %lld of %zu servers up", cli_text(service, "service"),
-                cli_text(service, "state"), cli_text(service, "scheduler"), cli_number(service, "working"),
-                count);
-        if (cli_number(service, "persistence_s"))
-                fprintf(to, ", persistent %llds", cli_number(service, "persistence_s"));
-        if (strcmp(cli_text(service, "standing"), "out") != 0 && there &&
+        fprintf(to, "  %s  %s, scheduler %s, %lld of %zu servers up", json_get_string(service, "service"),
+                json_get_string(service, "state"), json_get_string(service, "scheduler"),
+                json_get_integer(service, "working"), count);
+        if (json_get_integer(service, "persistence_s"))
+                fprintf(to, ", persistent %llds", json_get_integer(service, "persistence_s"));
+        if (strcmp(json_get_string(service, "standing"), "out") != 0 && there &&
             !json_is_true(json_object_get(service, "in_kernel")))
                 fprintf(to, "; missing from the kernel's load-balancing table");
         print_standing(service, to);
@@ -98,29 +101,29 @@ static void print_service(const json_t *service, bool there, FILE *to)
         {
                 print_server(server, there, "", to);
         }
-        if (fallback && strcmp(cli_text(fallback, "state"), "serving") == 0)
+        if (fallback && strcmp(json_get_string(fallback, "state"), "serving") == 0)
                 print_server(fallback, there, "fallback ", to);
 }
 
 static void print_director(const json_t *director, FILE *to)
 {
-        bool active = strcmp(cli_text(director, "state"), "active") == 0,
+        bool active = strcmp(json_get_string(director, "state"), "active") == 0,
              ready = json_is_true(json_object_get(director, "ready"));
         const json_t *service;
         size_t i;
 
-        fprintf(to, "director %s of group %s: %s", cli_text(director, "name"), cli_text(director, "group"),
-                cli_text(director, "state"));
-        if (active && strcmp(cli_text(director, "backend"), "nft") == 0)
+        fprintf(to, "director %s of group %s: %s", json_get_string(director, "name"),
+                json_get_string(director, "group"), json_get_string(director, "state"));
+        if (active && strcmp(json_get_string(director, "backend"), "nft") == 0)
                 fprintf(to, " (nftables)");
         if (ready)
                 fprintf(to, ", ready to take over (its load-balancing table is loaded in the kernel)");
-        if (cli_number(director, "foreign"))
+        if (json_get_integer(director, "foreign"))
                 fprintf(to, "; %lld other virtual services are not managed by haven",
-                        cli_number(director, "foreign"));
+                        json_get_integer(director, "foreign"));
         putc('\n', to);
-        if (cli_text(director, "trouble")[0])
-                fprintf(to, "  %s\n", cli_text(director, "trouble"));
+        if (json_get_string(director, "trouble")[0])
+                fprintf(to, "  %s\n", json_get_string(director, "trouble"));
         json_array_foreach(json_object_get(director, "services"), i, service)
         {
                 print_service(service, active || ready, to);
@@ -156,8 +159,8 @@ static const json_t *find(const json_t *list, const json_t *like, const char *ke
 
         json_array_foreach(list, i, element)
         {
-                if (strcmp(cli_text(element, key), cli_text(like, key)) == 0 &&
-                    (!other || strcmp(cli_text(element, other), cli_text(like, other)) == 0))
+                if (strcmp(json_get_string(element, key), json_get_string(like, key)) == 0 &&
+                    (!other || strcmp(json_get_string(element, other), json_get_string(like, other)) == 0))
                         return element;
         }
         return NULL;
@@ -175,17 +178,17 @@ static const char *server_text(const json_t *server, bool active, char what[stat
 {
         what[0] = '\0';
         if (server && json_object_get(server, "weight"))
-                snprintf(what, WHAT_SIZE, "%s, weight %lld", cli_text(server, "state"),
-                         cli_number(server, "weight"));
+                snprintf(what, WHAT_SIZE, "%s, weight %lld", json_get_string(server, "state"),
+                         json_get_integer(server, "weight"));
         else if (server)
-                snprintf(what, WHAT_SIZE, "%s%s", cli_text(server, "state"),
+                snprintf(what, WHAT_SIZE, "%s%s", json_get_string(server, "state"),
                          active ? ", not in the table" : "");
         return what;
 }
 
 static bool is_active(const json_t *director)
 {
-        return strcmp(cli_text(director, "state"), "active") == 0;
+        return strcmp(json_get_string(director, "state"), "active") == 0;
 }
 
 static void service_changes(const char *director, const json_t *old, bool was_active, const json_t *now,
@@ -195,19 +198,21 @@ static void service_changes(const char *director, const json_t *old, bool was_ac
         const json_t *server;
         size_t i;
 
-        snprintf(who, sizeof(who), "director %.60s, %.80s", director, cli_text(now, "service"));
-        tell(who, cli_text(old, "state"), cli_text(now, "state"), to);
+        snprintf(who, sizeof(who), "director %.60s, %.80s", director, json_get_string(now, "service"));
+        tell(who, json_get_string(old, "state"), json_get_string(now, "state"), to);
         json_array_foreach(json_object_get(now, "servers"), i, server)
         {
                 const json_t *was = find(json_object_get(old, "servers"), server, "address", NULL);
                 snprintf(who, sizeof(who), "director %.60s, %.80s, server %.60s", director,
-                         cli_text(now, "service"), cli_text(server, "address"));
+                         json_get_string(now, "service"), json_get_string(server, "address"));
                 tell(who, server_text(was, was_active, before), server_text(server, active, after), to);
         }
         server = json_object_get(now, "fallback");
-        snprintf(who, sizeof(who), "director %.60s, %.80s, fallback", director, cli_text(now, "service"));
+        snprintf(who, sizeof(who), "director %.60s, %.80s, fallback", director,
+                 json_get_string(now, "service"));
         if (server)
-                tell(who, cli_text(json_object_get(old, "fallback"), "state"), cli_text(server, "state"), to);
+                tell(who, json_get_string(json_object_get(old, "fallback"), "state"),
+                     json_get_string(server, "state"), to);
 }
 
 void lvs_print_changes(const json_t *old, const json_t *now, FILE *to)
@@ -219,13 +224,13 @@ void lvs_print_changes(const json_t *old, const json_t *now, FILE *to)
         json_array_foreach(json_object_get(now, "directors"), i, director)
         {
                 const json_t *was = find(json_object_get(old, "directors"), director, "name", "group");
-                snprintf(who, sizeof(who), "director %.60s", cli_text(director, "name"));
-                tell(who, cli_text(was, "state"), cli_text(director, "state"), to);
-                if (cli_text(director, "trouble")[0])
-                        tell(who, cli_text(was, "trouble"), cli_text(director, "trouble"), to);
+                snprintf(who, sizeof(who), "director %.60s", json_get_string(director, "name"));
+                tell(who, json_get_string(was, "state"), json_get_string(director, "state"), to);
+                if (json_get_string(director, "trouble")[0])
+                        tell(who, json_get_string(was, "trouble"), json_get_string(director, "trouble"), to);
                 json_array_foreach(json_object_get(director, "services"), k, service)
                 {
-                        service_changes(cli_text(director, "name"),
+                        service_changes(json_get_string(director, "name"),
                                         find(json_object_get(was, "services"), service, "service", NULL),
                                         is_active(was), service, is_active(director), to);
                 }

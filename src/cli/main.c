@@ -39,18 +39,6 @@ const char *cli_who(void)
         return name;
 }
 
-const char *cli_text(const json_t *object, const char *member)
-{
-        const char *text = json_string_value(json_object_get(object, member));
-
-        return text ? text : "";
-}
-
-long long cli_number(const json_t *object, const char *member)
-{
-        return (long long)json_integer_value(json_object_get(object, member));
-}
-
 bool cli_has_word(const char *words, const char *word)
 {
         size_t n = strlen(word);

@@ -3,6 +3,7 @@
 #include "cli/mirror.h"
 
 #include "base/ip.h"
+#include "base/json.h"
 #include "base/text.h"
 
 #include <string.h>
@@ -20,15 +21,15 @@ static json_t *new_request(const struct mirror_run *run, const char *operation)
 
 static void print_deleted(const struct mirror_run *run, const json_t *row)
 {
-        time_t when = (time_t)cli_number(row, "deleted");
+        time_t when = (time_t)json_get_integer(row, "deleted");
         char date[32] = "";
         struct tm tm;
 
         if (localtime_r(&when, &tm))
                 strftime(date, sizeof(date), "%Y-%m-%d %H:%M:%S", &tm);
-        printf("%s  %12lld  %s  ", date, cli_number(row, "size"), cli_text(row, "node"));
+        printf("%s  %12lld  %s  ", date, json_get_integer(row, "size"), json_get_string(row, "node"));
         mirror_print_path(run, row);
-        puts(strcmp(cli_text(row, "type"), "directory") == 0 ? "/" : "");
+        puts(strcmp(json_get_string(row, "type"), "directory") == 0 ? "/" : "");
 }
 
 void mirror_deleted(struct mirror_run *run)
@@ -66,7 +67,7 @@ static size_t print_results(const struct mirror_run *run, const json_t *rows, co
 
         json_array_foreach(rows, i, row)
         {
-                if (strcmp(cli_text(row, "state"), state) != 0)
+                if (strcmp(json_get_string(row, "state"), state) != 0)
                         continue;
                 count++;
                 if (run->arguments->given[OPTION_JSON]) {
@@ -76,7 +77,7 @@ static size_t print_results(const struct mirror_run *run, const json_t *rows, co
                 printf("%-8s  ", state);
                 mirror_print_path(run, row);
                 fputs(json_object_get(row, "reason") ? ": " : "", stdout);
-                text_print(stdout, cli_text(row, "reason"));
+                text_print(stdout, json_get_string(row, "reason"));
                 putchar('\n');
         }
         return count;

@@ -1,17 +1,19 @@
 /* `haven mirror list`: lists the files that are pending, failed or skipped on any node. */
 #include "cli/mirror.h"
 
+#include "base/json.h"
 #include "base/text.h"
 
 static void print_entry(const struct mirror_run *run, const json_t *row)
 {
         char columns[128];
 
-        text_format(columns, sizeof(columns), "%-7s  %s  ", cli_text(row, "state"), cli_text(row, "node"));
+        text_format(columns, sizeof(columns), "%-7s  %s  ", json_get_string(row, "state"),
+                    json_get_string(row, "node"));
         text_print(stdout, columns);
         mirror_print_path(run, row);
         fputs(": ", stdout);
-        text_print(stdout, cli_text(row, "reason"));
+        text_print(stdout, json_get_string(row, "reason"));
         putchar('\n');
 }
 

@@ -2,6 +2,7 @@
 #include "cli/mirror.h"
 
 #include "base/ip.h"
+#include "base/json.h"
 #include "base/text.h"
 
 #include <errno.h>
@@ -98,7 +99,7 @@ bool mirror_request(struct mirror_run *run, int node, json_t *request, span sile
                 if (row)
                         on_row(run, row, user);
                 else if (json_object_get(message, "error"))
-                        text_copy(run->error, sizeof(run->error), cli_text(message, "error"));
+                        text_copy(run->error, sizeof(run->error), json_get_string(message, "error"));
                 else
                         succeeded = message != NULL;
                 json_decref(message);
@@ -137,9 +138,9 @@ static void collect_row(struct mirror_run *run, const json_t *row, void *user)
 static int compare_rows(const void *a, const void *b)
 {
         const json_t *x = *(json_t *const *)a, *y = *(json_t *const *)b;
-        int order = strcmp(cli_text(x, "path"), cli_text(y, "path"));
+        int order = strcmp(json_get_string(x, "path"), json_get_string(y, "path"));
 
-        return order ? order : strcmp(cli_text(x, "node"), cli_text(y, "node"));
+        return order ? order : strcmp(json_get_string(x, "node"), json_get_string(y, "node"));
 }
 
 /* Returns the rows sorted by path and node. Consumes `rows`. */
@@ -201,8 +202,8 @@ static void absolute_path(const struct mirror_run *run, const json_t *row, char 
  * the row for a single file, and a count in a summary row. */
 static bool reports_change(const json_t *row)
 {
-        return json_is_true(json_object_get(row, "repaired")) || cli_number(row, "repaired") > 0 ||
-               strcmp(cli_text(row, "state"), "restored") == 0;
+        return json_is_true(json_object_get(row, "repaired")) || json_get_integer(row, "repaired") > 0 ||
+               strcmp(json_get_string(row, "state"), "restored") == 0;
 }
 
 void mirror_print_json(const struct mirror_run *run, const json_t *row)

@@ -15,11 +15,11 @@ struct outcome {
 
 static void print_file(const struct mirror_run *run, const json_t *row)
 {
-        text_print(stdout, cli_text(row, "node"));
+        text_print(stdout, json_get_string(row, "node"));
         fputs(": ", stdout);
         mirror_print_path(run, row);
         putchar(' ');
-        text_print(stdout, cli_text(row, "reason"));
+        text_print(stdout, json_get_string(row, "reason"));
         puts(json_get_bool(row, "repaired") ? "; repaired" : "");
 }
 
@@ -27,7 +27,7 @@ static void print_summary(const struct mirror_run *run, const json_t *row)
 {
         long long files = json_get_integer(row, "files"), mismatches = json_get_integer(row, "mismatches");
 
-        text_print(stdout, cli_text(row, "node"));
+        text_print(stdout, json_get_string(row, "node"));
         printf(" (%s): %s: verified %lld file%s, %lld bytes; ",
                json_get_bool(row, "primary") ? "primary" : "replica", run->mirror->name, files,
                files == 1 ? "" : "s", json_get_integer(row, "bytes"));
@@ -49,11 +49,11 @@ static void print_summary(const struct mirror_run *run, const json_t *row)
 
 static void on_row(struct mirror_run *run, const json_t *row, void *user)
 {
-        const char *type = cli_text(row, "type");
+        const char *type = json_get_string(row, "type");
         bool summary = strcmp(type, "summary") == 0;
         struct outcome *o = user;
 
-        text_copy(o->node, sizeof(o->node), cli_text(row, "node"));
+        text_copy(o->node, sizeof(o->node), json_get_string(row, "node"));
         if (!summary && strcmp(type, "file") != 0)
                 return;
         if (run->arguments->given[OPTION_JSON])
